@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/framedb/framedb/agent/cli/internal/clitest"
+	"github.com/framedb/framedb/agent/cli/internal/command"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/findings"
@@ -45,7 +47,7 @@ func newBucketFixture(t *testing.T) bucketFixture {
 func (fx bucketFixture) run(line string, code int, patterns ...string) string {
 	fx.Helper()
 	var out bytes.Buffer
-	root := newRoot(&app{program: "framedb", terminal: func(any) bool { return false }}, "v1")
+	root := newRoot(&command.App{Program: "framedb", Terminal: func(any) bool { return false }}, "v1")
 	root.SetArgs(append([]string{"--addr", "unix://" + fx.Socket}, strings.Fields(line)...))
 	root.SetOut(&out)
 	root.SetErr(&out)
@@ -78,7 +80,7 @@ func (fx bucketFixture) wantBuckets(want ...string) {
 	var got []string
 	for _, p := range all {
 		if b := p.Bodies; b != nil {
-			got = append(got, joinSet(" ", string(p.ID), string(b.Set), string(b.Node), b.Size, string(p.Status.Phase)))
+			got = append(got, command.JoinSet(" ", string(p.ID), string(b.Set), string(b.Node), b.Size, string(p.Status.Phase)))
 		}
 	}
 	if strings.Join(got, "; ") != strings.Join(want, "; ") {
@@ -144,7 +146,7 @@ func TestNewBucketIsWarnedOfAFolderWithItsName(t *testing.T) {
 	fx.Propose(state.RegisterNode{Node: wire.Node{Name: "n1", Tags: []wire.NodeTag{"site"}}})
 
 	file := filepath.Join(t.TempDir(), "framedb.yaml")
-	write(t, file, []byte("buckets: [{name: applied, node_tag: site}, {name: othe, node_tag: site}]"))
+	clitest.Write(t, file, []byte("buckets: [{name: applied, node_tag: site}, {name: othe, node_tag: site}]"))
 
 	for _, c := range []struct {
 		line   string
@@ -230,7 +232,7 @@ func TestObjectCommandsTakeABucket(t *testing.T) {
 	fx.Cluster("mem", redistest.StartCluster(t, 1))
 
 	dir, data := t.TempDir(), noisetest.Bytes("a", 200<<10)
-	fx.run("object put corpus/a.bin "+write(t, filepath.Join(dir, "in"), data), 0)
+	fx.run("object put corpus/a.bin "+clitest.Write(t, filepath.Join(dir, "in"), data), 0)
 	fx.run("object cp corpus/a.bin plain/b.bin", 0)
 	fx.run("object cp plain/b.bin corpus/c.bin", 0)
 	fx.run("object cp corpus/c.bin corpus/d.bin", 0)

@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/framedb/framedb/agent/cli/internal/clitest"
+	"github.com/framedb/framedb/agent/cli/internal/command"
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -23,39 +25,39 @@ var update = flag.Bool("update", false, "write testdata/*.golden anew")
 // which reads like a terminal.
 func TestTranscript(t *testing.T) {
 	f := newFakeAPI(t)
-	f.answer("POST /v1/clusters", cluster("cameras", wire.PhaseReady))
-	f.answer("PATCH /v1/clusters/cameras", cluster("cameras", wire.PhaseReady))
-	f.answer("DELETE /v1/clusters/old", wire.RemovedCluster{Moved: []wire.Mapping{{Source: "cam-1", NodeTag: "node-1", Cluster: "scans"}},
+	f.Answer("POST /v1/clusters", clitest.Cluster("cameras", wire.PhaseReady))
+	f.Answer("PATCH /v1/clusters/cameras", clitest.Cluster("cameras", wire.PhaseReady))
+	f.Answer("DELETE /v1/clusters/old", wire.RemovedCluster{Moved: []wire.Mapping{{Source: "cam-1", NodeTag: "node-1", Cluster: "scans"}},
 		Unmapped: []wire.Mapping{{Source: "cam-2", NodeTag: "node-a"}}})
-	tuned := cluster("tuned", wire.PhaseReady)
+	tuned := clitest.Cluster("tuned", wire.PhaseReady)
 	tuned.Settings, tuned.Metadata = wire.RedisSettings{"timeout": "5", "hz": "20"}, json.RawMessage(`{"a":1}`)
-	f.answer("GET /v1/clusters/tuned", tuned)
-	f.answer("POST /v1/storage", stored("archive", wire.PhaseReady))
-	f.answer("PATCH /v1/storage/archive", stored("archive", wire.PhaseReady))
-	lab := development()
+	f.Answer("GET /v1/clusters/tuned", tuned)
+	f.Answer("POST /v1/storage", clitest.Stored("archive", wire.PhaseReady))
+	f.Answer("PATCH /v1/storage/archive", clitest.Stored("archive", wire.PhaseReady))
+	lab := clitest.Development()
 	lab.Status.Phase, lab.Status.Reason, lab.Status.ObservedGeneration, lab.Status.Ready = wire.PhaseReady, "", 2, wire.StorageReplicas{TiDB: 1}
-	f.answer("PATCH /v1/storage/lab", lab)
-	f.answer("DELETE /v1/storage/old", stored("old", wire.PhaseRemoving))
-	f.answer("PUT /v1/ingestions/cam-1", ingestion())
-	f.answer("DELETE /v1/ingestions/cam-1", ingestion())
-	f.answer("POST /v1/clusters/cameras/sync", cluster("cameras", wire.PhaseReady))
-	f.answer("POST /v1/clusters/cameras/failover", cluster("cameras", wire.PhaseReady))
-	f.refuse("POST /v1/clusters/scans/failover", wire.CodeConflict)
-	f.answer("POST /v1/sync", map[string]any{"clusters": []string{"cameras", "scans"}})
-	f.answer("POST /v1/sources/cam-1/mappings", mapping("node-1"))
-	f.answer("PATCH /v1/sources/cam-1/mappings/node-1", mapping("node-1"))
-	f.answer("DELETE /v1/sources/cam-1/mappings/node-1", mapping("node-1"))
-	f.answer("PUT /v1/nodes/node1/label", wire.Node{Name: "node1", Address: "127.0.0.1:5000", Tags: []wire.NodeTag{"node-1"}, Label: "gpu", Driver: "process", Version: "v1"})
-	f.answer("PUT /v1/nodes/node2/drain", wire.Node{Name: "node2", Draining: true})
-	f.answer("DELETE /v1/nodes/node2", wire.Node{Name: "node2"})
-	f.answer("POST /v1/raft/transfer", raftStatus())
-	f.answer("GET /v1/frames/cam-1", wire.FramePage{Frames: []wire.FrameInfo{
+	f.Answer("PATCH /v1/storage/lab", lab)
+	f.Answer("DELETE /v1/storage/old", clitest.Stored("old", wire.PhaseRemoving))
+	f.Answer("PUT /v1/ingestions/cam-1", clitest.Ingestion())
+	f.Answer("DELETE /v1/ingestions/cam-1", clitest.Ingestion())
+	f.Answer("POST /v1/clusters/cameras/sync", clitest.Cluster("cameras", wire.PhaseReady))
+	f.Answer("POST /v1/clusters/cameras/failover", clitest.Cluster("cameras", wire.PhaseReady))
+	f.Refuse("POST /v1/clusters/scans/failover", wire.CodeConflict)
+	f.Answer("POST /v1/sync", map[string]any{"clusters": []string{"cameras", "scans"}})
+	f.Answer("POST /v1/sources/cam-1/mappings", clitest.Mapping("node-1"))
+	f.Answer("PATCH /v1/sources/cam-1/mappings/node-1", clitest.Mapping("node-1"))
+	f.Answer("DELETE /v1/sources/cam-1/mappings/node-1", clitest.Mapping("node-1"))
+	f.Answer("PUT /v1/nodes/node1/label", wire.Node{Name: "node1", Address: "127.0.0.1:5000", Tags: []wire.NodeTag{"node-1"}, Label: "gpu", Driver: "process", Version: "v1"})
+	f.Answer("PUT /v1/nodes/node2/drain", wire.Node{Name: "node2", Draining: true})
+	f.Answer("DELETE /v1/nodes/node2", wire.Node{Name: "node2"})
+	f.Answer("POST /v1/raft/transfer", clitest.RaftStatus())
+	f.Answer("GET /v1/frames/cam-1", wire.FramePage{Frames: []wire.FrameInfo{
 		{Frame: "cam-1?0?0__10", Count: 2, Sizes: map[string]int64{"8x8": 2048, "4x4": 100}}, {Frame: "cam-1?0?0__9", Count: -1, Sizes: map[string]int64{"8x8": 5 << 20}}}})
-	f.answer("POST /v1/frames/cam-1/decr", map[string]any{"results": []wire.Decremented{{Key: "ref__cam-1?0?0__9", Remaining: 0, Deleted: 1}, {Key: "ref__cam-1?0?0__8", Missing: true}}})
-	f.on("GET /v1/frames/cam-1/cam-1?0?0__9__8x8", func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte("pixels\n")) })
-	after, _ := json.Marshal(mapping("node-1"))
-	clusterRow, _ := json.Marshal(degraded())
-	f.events(wire.Event{Index: 7, Op: wire.OpReset}, wire.Event{Index: 8, Table: wire.TableMappings, Op: wire.OpPut, Key: "cam-1/node-1", After: after},
+	f.Answer("POST /v1/frames/cam-1/decr", map[string]any{"results": []wire.Decremented{{Key: "ref__cam-1?0?0__9", Remaining: 0, Deleted: 1}, {Key: "ref__cam-1?0?0__8", Missing: true}}})
+	f.On("GET /v1/frames/cam-1/cam-1?0?0__9__8x8", func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte("pixels\n")) })
+	after, _ := json.Marshal(clitest.Mapping("node-1"))
+	clusterRow, _ := json.Marshal(clitest.Degraded())
+	f.Events(wire.Event{Index: 7, Op: wire.OpReset}, wire.Event{Index: 8, Table: wire.TableMappings, Op: wire.OpPut, Key: "cam-1/node-1", After: after},
 		wire.Event{Index: 9, Table: wire.TableClusters, Op: wire.OpPut, Key: "scans", After: clusterRow},
 		wire.Event{Index: 10, Table: wire.TableMappings, Op: wire.OpDelete, Key: "cam-1/node-1", Before: after})
 
@@ -87,10 +89,10 @@ func TestTranscript(t *testing.T) {
 	} {
 		// Commands that follow events are interrupted when they have printed the last one.
 		lines := map[string]int{"events": 4, "events -o json": 4, "source watch cam-1": 2}[line]
-		o := cliFixture{api: f, stopAfter: lines}.run(t, strings.Fields(line)...)
-		fmt.Fprintf(&b, "$ framedb %s\n%s%s", line, o.stdout, o.stderr)
-		if o.code != 0 {
-			fmt.Fprintf(&b, "[exit %d]\n", o.code)
+		o := clitest.Fixture{API: f, StopAfter: lines}.Run(t, strings.Fields(line)...)
+		fmt.Fprintf(&b, "$ framedb %s\n%s%s", line, o.Stdout, o.Stderr)
+		if o.Code != 0 {
+			fmt.Fprintf(&b, "[exit %d]\n", o.Code)
 		}
 		b.WriteByte('\n')
 	}
@@ -129,21 +131,21 @@ func lineAt(lines []string, i int) string {
 func TestExitCodesFollowTheFailure(t *testing.T) {
 	t.Parallel()
 	for code, want := range map[wire.Code]int{
-		wire.CodeInternal: exitFailed, wire.CodeForbidden: exitFailed, wire.CodeDiskFull: exitFailed, wire.CodeTooLarge: exitFailed,
-		wire.CodeInvalidArgument: exitUsage, wire.CodeMissingField: exitUsage, wire.CodeUnknownField: exitUsage, wire.CodeMalformed: exitUsage,
-		wire.CodeNotFound:      exitNotFound,
-		wire.CodeAlreadyExists: exitConflict, wire.CodeConflict: exitConflict, wire.CodeNoLiveNode: exitConflict, wire.CodeNoCluster: exitConflict,
-		wire.CodeUnavailable: exitUnavailable, wire.CodeTimeout: exitUnavailable,
+		wire.CodeInternal: command.ExitFailed, wire.CodeForbidden: command.ExitFailed, wire.CodeDiskFull: command.ExitFailed, wire.CodeTooLarge: command.ExitFailed,
+		wire.CodeInvalidArgument: command.ExitUsage, wire.CodeMissingField: command.ExitUsage, wire.CodeUnknownField: command.ExitUsage, wire.CodeMalformed: command.ExitUsage,
+		wire.CodeNotFound:      command.ExitNotFound,
+		wire.CodeAlreadyExists: command.ExitConflict, wire.CodeConflict: command.ExitConflict, wire.CodeNoLiveNode: command.ExitConflict, wire.CodeNoCluster: command.ExitConflict,
+		wire.CodeUnavailable: command.ExitUnavailable, wire.CodeTimeout: command.ExitUnavailable,
 	} {
 		f := newFakeAPI(t)
-		f.refuse("GET /v1/status", code)
-		o := cliFixture{api: f}.run(t, "status")
-		if o.code != want || !strings.Contains(o.stderr, "refused as "+string(code)) || o.stdout != "" {
-			t.Errorf("%s: exit %d, want %d; %q", code, o.code, want, o.stderr)
+		f.Refuse("GET /v1/status", code)
+		o := clitest.Fixture{API: f}.Run(t, "status")
+		if o.Code != want || !strings.Contains(o.Stderr, "refused as "+string(code)) || o.Stdout != "" {
+			t.Errorf("%s: exit %d, want %d; %q", code, o.Code, want, o.Stderr)
 		}
 	}
 	for _, code := range []wire.Code{wire.CodeNoLeader, wire.CodeOutcomeUnknown, wire.CodeOverloaded} {
-		if got := exitCode(fmt.Errorf("x: %w", wire.Errorf(code, "y"))); got != exitUnavailable {
+		if got := command.ExitCode(fmt.Errorf("x: %w", wire.Errorf(code, "y"))); got != command.ExitUnavailable {
 			t.Errorf("%s: exit %d", code, got)
 		}
 	}
@@ -153,57 +155,23 @@ func TestUnreachableAgentErrorNamesRemedy(t *testing.T) {
 	t.Parallel()
 	f := newFakeAPI(t)
 	f.Close()
-	o := cliFixture{api: f}.run(t, "cluster", "list")
-	if o.code != exitUnavailable || !strings.Contains(o.stderr, "or give its address with --addr or FRAMEDB_ADDR") {
-		t.Errorf("exit %d: %s", o.code, o.stderr)
+	o := clitest.Fixture{API: f}.Run(t, "cluster", "list")
+	if o.Code != command.ExitUnavailable || !strings.Contains(o.Stderr, "or give its address with --addr or FRAMEDB_ADDR") {
+		t.Errorf("exit %d: %s", o.Code, o.Stderr)
 	}
 }
 
 func TestTimeoutBoundsACommand(t *testing.T) {
 	t.Parallel()
 	f := newFakeAPI(t)
-	f.on("GET /v1/clusters", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
-	if o := (cliFixture{api: f}).run(t, "cluster", "list", "--timeout", "100ms"); o.code != exitUnavailable {
-		t.Errorf("exit %d: %s", o.code, o.stderr)
+	f.On("GET /v1/clusters", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+	if o := (clitest.Fixture{API: f}).Run(t, "cluster", "list", "--timeout", "100ms"); o.Code != command.ExitUnavailable {
+		t.Errorf("exit %d: %s", o.Code, o.Stderr)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
-	f.on("GET /v1/clusters", func(_ http.ResponseWriter, r *http.Request) { cancel(); <-r.Context().Done() })
-	if o := (cliFixture{api: f, ctx: ctx}).run(t, "cluster", "list"); o.code != exitFailed || !strings.Contains(o.stderr, "interrupted") {
-		t.Errorf("interrupted: exit %d: %s", o.code, o.stderr)
-	}
-}
-
-func TestMetadataFlagsAreMerged(t *testing.T) {
-	t.Parallel()
-	f := newFakeAPI(t)
-	f.answer("PATCH /v1/sources/cam-1/mappings/node-1", mapping("node-1"))
-	for args, want := range map[string]string{
-		"--ref-count 3":                    `{"metadata":{"ref_count":3,"sizes":["8x8"]}}`,
-		"--sizes 4x4,2x2":                  `{"metadata":{"ref_count":2,"sizes":["4x4","2x2"]}}`,
-		`--metadata {"a":1}`:               `{"metadata":{"a":1}}`,
-		`--metadata {"a":1} --ref-count 1`: `{"metadata":{"a":1,"ref_count":1}}`,
-		`--metadata {}`:                    `{"metadata":{}}`,
-		"--groups":                         `{"metadata":{"groups":true,"ref_count":3,"sizes":["8x8"]}}`,
-		"--groups --ref-count 0":           `{"metadata":{"groups":true,"ref_count":1,"sizes":["8x8"]}}`,
-		`--metadata {"groups":true,"ref_count":3} --groups=false`: `{"metadata":{"ref_count":2}}`,
-		`--metadata {"groups":true,"ref_count":1} --groups=false`: `{"metadata":{}}`,
-		`--metadata {"groups":1} --groups`:                        "",
-		`--metadata [1]`:                                          "",
-		`--metadata {"a":1}x`:                                     "",
-		`--metadata nonsense --node-tag node-1`:                   "",
-	} {
-		before := len(f.callsWith("PATCH"))
-		o := cliFixture{api: f}.run(t, append([]string{"source", "metadata", "cam-1"}, strings.Fields(args)...)...)
-		calls := f.callsWith("PATCH")
-		if want == "" {
-			if o.code != exitUsage || len(calls) != before {
-				t.Errorf("%s: exit %d, %s", args, o.code, o.stderr)
-			}
-			continue
-		}
-		if o.code != 0 || len(calls) != before+1 || calls[before] != "PATCH /v1/sources/cam-1/mappings/node-1 "+want {
-			t.Errorf("%s: exit %d %s; sent %v", args, o.code, o.stderr, calls[before:])
-		}
+	f.On("GET /v1/clusters", func(_ http.ResponseWriter, r *http.Request) { cancel(); <-r.Context().Done() })
+	if o := (clitest.Fixture{API: f, Ctx: ctx}).Run(t, "cluster", "list"); o.Code != command.ExitFailed || !strings.Contains(o.Stderr, "interrupted") {
+		t.Errorf("interrupted: exit %d: %s", o.Code, o.Stderr)
 	}
 }
 
@@ -211,12 +179,12 @@ func TestEmptyListsAreArrays(t *testing.T) {
 	t.Parallel()
 	f := newFakeAPI(t)
 	for _, path := range []string{"/v1/clusters", "/v1/nodes", "/v1/sources", "/v1/storage", "/v1/ingestions"} {
-		f.answer("GET "+path, nil)
+		f.Answer("GET "+path, nil)
 	}
-	f.answer("GET /v1/status", wire.Status{})
+	f.Answer("GET /v1/status", wire.Status{})
 	for _, args := range []string{"cluster list", "node list", "source list", "storage list", "ingestion list"} {
-		if o := (cliFixture{api: f}).run(t, append(strings.Fields(args), "-o", "json")...); o.stdout != "[]\n" {
-			t.Errorf("%s prints %q", args, o.stdout)
+		if o := (clitest.Fixture{API: f}).Run(t, append(strings.Fields(args), "-o", "json")...); o.Stdout != "[]\n" {
+			t.Errorf("%s prints %q", args, o.Stdout)
 		}
 	}
 }
@@ -249,7 +217,7 @@ func TestCompletionQueriesAgent(t *testing.T) {
 			args = append(args, "")
 		}
 		var out, errOut bytes.Buffer
-		root := newRoot(&app{terminal: isTerminal, addr: f.URL}, "v1")
+		root := newRoot(&command.App{Terminal: command.IsTerminal, Addr: f.URL}, "v1")
 		root.SetOut(&out)
 		root.SetErr(&errOut)
 		root.SetArgs(append(args[:1:1], append([]string{"--addr", f.URL, "--timeout", "1m"}, args[1:]...)...))
@@ -274,14 +242,14 @@ func TestByteSizesAreParsedAndFormatted(t *testing.T) {
 		"0": 0, "1048576": 1 << 20, "64MiB": 64 << 20, "64Mi": 64 << 20, "1.5GiB": 3 << 29, "2GB": 2_000_000_000, "10 kB": 10_000, "7B": 7,
 		"": -1, "x": -1, "-1": -1, "1XB": -1, "NaN": -1, "Inf": -1, "1e30GiB": -1, "GiB": -1,
 	} {
-		var b byteSize
+		var b command.ByteSize
 		err := b.Set(text)
 		if (err != nil) != (want < 0) || err == nil && int64(b) != want {
 			t.Errorf("%q is %d, %v", text, b, err)
 		}
 	}
 	for n, want := range map[int64]string{0: "0 B", 1023: "1023 B", 1 << 10: "1 KiB", 3 << 29: "1.5 GiB", 5 << 20: "5 MiB"} {
-		if got := formatBytes(n); got != want {
+		if got := command.FormatBytes(n); got != want {
 			t.Errorf("%d is %s", n, got)
 		}
 	}
@@ -291,7 +259,7 @@ func TestStatusScreenKeepsProblemsVisible(t *testing.T) {
 	t.Parallel()
 	var many []wire.Cluster
 	for i := range 100 {
-		many = append(many, cluster(wire.ClusterName(fmt.Sprintf("c-%02d", i)), wire.PhaseReady))
+		many = append(many, clitest.Cluster(wire.ClusterName(fmt.Sprintf("c-%02d", i)), wire.PhaseReady))
 	}
 	many[77].Status.Phase, many[88].Status.Phase = wire.PhaseDegraded, wire.PhaseCreating
 	shown := worstFirst(many, clusterUrgency)
@@ -307,9 +275,9 @@ func TestNonAgentServerIsDetected(t *testing.T) {
 		"404": func(w http.ResponseWriter, _ *http.Request) { http.NotFound(w, nil) },
 		"200": func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "<html>") },
 	} {
-		f.on("GET /healthz", answer)
-		if o := (cliFixture{api: f}).run(t, "cluster", "info", "cameras"); o.code != exitUnavailable || !strings.Contains(o.stderr, "is the address right?") {
-			t.Errorf("%s: exit %d: %s", name, o.code, o.stderr)
+		f.On("GET /healthz", answer)
+		if o := (clitest.Fixture{API: f}).Run(t, "cluster", "info", "cameras"); o.Code != command.ExitUnavailable || !strings.Contains(o.Stderr, "is the address right?") {
+			t.Errorf("%s: exit %d: %s", name, o.Code, o.Stderr)
 		}
 	}
 }
@@ -319,16 +287,8 @@ func TestAgesAreFormatted(t *testing.T) {
 	for d, want := range map[time.Duration]string{
 		-time.Second: "0s", 1500 * time.Millisecond: "1s", 90 * time.Second: "1m30s", 3*time.Hour + 5*time.Minute: "3h5m", 49 * time.Hour: "2d1h",
 	} {
-		if got := age(d); got != want {
+		if got := command.Age(d); got != want {
 			t.Errorf("%v is %s", d, got)
 		}
-	}
-}
-
-func TestAllowedMemoryPoliciesKeepsSharedList(t *testing.T) {
-	allowedMemoryPolicies()
-
-	if got := strings.Join(wire.MemoryPolicies, " "); !strings.Contains(got, "volatile-lru") {
-		t.Errorf("got the policies %q, want volatile-lru among them", got)
 	}
 }

@@ -4,28 +4,30 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/framedb/framedb/agent/cli/internal/clitest"
+	"github.com/framedb/framedb/agent/cli/internal/command"
 	"github.com/framedb/framedb/client/wire"
 )
 
 func TestTablesShowNoStaleHealthOfADeadOwner(t *testing.T) {
 	t.Parallel()
-	f, st := newFakeAPI(t), status()
+	f, st := newFakeAPI(t), clitest.Status()
 	st.Members[0].Alive = false // the owner of the cluster cameras and the instance archive
-	f.answer("GET /v1/status", st)
+	f.Answer("GET /v1/status", st)
 
 	for line, wants := range map[string][]string{
 		"status":               {"archive node-1 unknown tidb ? "},
-		"cluster info cameras": {"Phase unknown", "Members ? of 3 ready", "node-0 redis master unknown", ownerAway},
+		"cluster info cameras": {"Phase unknown", "Members ? of 3 ready", "node-0 redis master unknown", command.OwnerAway},
 
 		// Programs get what the owner has observed last.
 		"cluster info cameras -o json": {`"phase": "` + string(wire.PhaseReady), `"health": "` + string(wire.HealthHealthy)},
 	} {
-		o := cliFixture{api: f}.run(t, strings.Fields(line)...)
-		got := strings.Join(strings.Fields(o.stdout), " ")
+		o := clitest.Fixture{API: f}.Run(t, strings.Fields(line)...)
+		got := strings.Join(strings.Fields(o.Stdout), " ")
 
 		for _, want := range wants {
-			if o.code != 0 || !strings.Contains(got, want) {
-				t.Errorf("%s: got exit code %d and\n%s%s\nwant %q", line, o.code, o.stdout, o.stderr, want)
+			if o.Code != 0 || !strings.Contains(got, want) {
+				t.Errorf("%s: got exit code %d and\n%s%s\nwant %q", line, o.Code, o.Stdout, o.Stderr, want)
 			}
 		}
 	}
@@ -33,13 +35,13 @@ func TestTablesShowNoStaleHealthOfADeadOwner(t *testing.T) {
 
 func TestStatusNamesADeadNodeBeforeItsEffects(t *testing.T) {
 	t.Parallel()
-	f, st := newFakeAPI(t), status()
+	f, st := newFakeAPI(t), clitest.Status()
 	st.Node, st.Members[0].Alive = st.Members[1].Name, false
 	archive := &st.Storage[0].Status
 	archive.Phase, archive.Engine = wire.PhaseDegraded, wire.EngineMariaDB
-	f.answer("GET /v1/status", st)
+	f.Answer("GET /v1/status", st)
 
-	got := strings.Join(strings.Fields(cliFixture{api: f}.run(t, "status").stdout), " ")
+	got := strings.Join(strings.Fields(clitest.Fixture{API: f}.Run(t, "status").Stdout), " ")
 	for _, want := range []string{"DEGRADED " + st.Members[0].Gone(), "archive node-1 degraded mariadb 0/1"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("got %s\nwant %q", got, want)

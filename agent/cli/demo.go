@@ -8,11 +8,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/framedb/framedb/agent/cli/internal/command"
 	"github.com/framedb/framedb/agent/demo"
 	"github.com/framedb/framedb/client/wire"
 )
 
-func demoCommand(a *app) *cobra.Command {
+func demoCommand(a *command.App) *cobra.Command {
 	o := demo.Defaults()
 	var part demo.Part
 	cmd := &cobra.Command{
@@ -27,10 +28,10 @@ through plain Redis in the same run, to compare how long they take.
 The demo creates a cluster and a mapping unless they exist, and keeps them with the
 last frame for you to inspect. --keep=false removes what it created.`,
 		Example: "  framedb demo\n  framedb demo --input ~/pictures --fps 10",
-		RunE: a.run(func(ctx context.Context, s *session, _ []string) error {
+		RunE: a.Run(func(ctx context.Context, s *command.Session, _ []string) error {
 			if part.Role != "" {
 				part.Source, part.NodeTag, part.Input, part.Frames, part.FPS = o.Source, o.NodeTag, o.Input, o.Frames, o.FPS
-				return demo.Play(ctx, s.config(), part, s.cmd.InOrStdin(), s.out)
+				return demo.Play(ctx, s.Config(), part, s.Cmd.InOrStdin(), s.Out)
 			}
 			return runDemo(ctx, s, o)
 		}),
@@ -50,42 +51,42 @@ last frame for you to inspect. --keep=false removes what it created.`,
 	f.StringVar((*string)(&part.Group), "group", "", "its consumer group")
 	f.IntVar(&part.Index, "index", 0, "index of this consumer in its group")
 	for _, name := range []string{"role", "run", "group", "index"} {
-		must(f.MarkHidden(name))
+		command.Must(f.MarkHidden(name))
 	}
-	must(cmd.MarkFlagDirname("input"))
-	must(cmd.RegisterFlagCompletionFunc("cluster", a.completeClusters(-1)))
-	must(cmd.RegisterFlagCompletionFunc("node-tag", a.completeTags))
+	command.Must(cmd.MarkFlagDirname("input"))
+	command.Must(cmd.RegisterFlagCompletionFunc("cluster", a.CompleteClusters(-1)))
+	command.Must(cmd.RegisterFlagCompletionFunc("node-tag", a.CompleteTags))
 	return cmd
 }
 
-func runDemo(ctx context.Context, s *session, o demo.Options) error {
+func runDemo(ctx context.Context, s *command.Session, o demo.Options) error {
 	self, err := os.Executable()
 	if err != nil {
 		return err
 	}
-	o.Command, o.Program = s.commandLine(), []string{self, "demo"}
-	if s.addr != "" {
-		o.Program = append(o.Program, "--addr", s.addr)
+	o.Command, o.Program = s.CommandLine(), []string{self, "demo"}
+	if s.Addr != "" {
+		o.Program = append(o.Program, "--addr", s.Addr)
 	}
-	bar := s.progress("frames")
+	bar := s.Progress("frames")
 	o.Note = func(line string) {
-		bar.finish()
-		s.note("%s", line)
+		bar.Finish()
+		s.Note("%s", line)
 	}
 	o.Progress = func(written, received, total int) {
-		bar.set(written, total, fmt.Sprintf("written, %d received", received))
+		bar.Set(written, total, fmt.Sprintf("written, %d received", received))
 	}
-	report, err := demo.Run(ctx, s.config(), o)
-	bar.finish()
+	report, err := demo.Run(ctx, s.Config(), o)
+	bar.Finish()
 	if report.Frames == 0 && err != nil {
 		if errors.Is(err, wire.ErrForbidden) {
 			return fmt.Errorf("%w (the demo goes to Redis directly: run it on a node, as root or as the agent's user)", err)
 		}
 		return err
 	}
-	printed := s.print(report, func() {
-		fmt.Fprintln(s.out)
-		report.Print(s.out)
+	printed := s.Print(report, func() {
+		fmt.Fprintln(s.Out)
+		report.Print(s.Out)
 	})
 	return errors.Join(err, report.Err(), printed)
 }

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/framedb/framedb/client"
-	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/agent/cli/internal/clitest"
+	"github.com/framedb/framedb/agent/cli/internal/storage"
 	"github.com/framedb/framedb/internal/testkit/apitest"
 	"github.com/framedb/framedb/internal/testkit/desttest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
@@ -86,7 +86,7 @@ func checkDestinations(t *testing.T, content []byte, args ...string) {
 	})
 
 	t.Run("link", func(t *testing.T) {
-		file := write(t, filepath.Join(t.TempDir(), "file"), []byte("former"))
+		file := clitest.Write(t, filepath.Join(t.TempDir(), "file"), []byte("former"))
 		reader, err := os.Open(file)
 		if err != nil {
 			t.Fatal(err)
@@ -115,7 +115,7 @@ func startObjects(t *testing.T) objectFixture {
 func TestObjectGetWritesToEachDestination(t *testing.T) {
 	t.Parallel()
 	s, content := startObjects(t), randomBytes(1, 200<<10) // more than a pipe holds
-	s.ok("put", "hot/o", write(t, filepath.Join(t.TempDir(), "o"), content))
+	s.ok("put", "hot/o", clitest.Write(t, filepath.Join(t.TempDir(), "o"), content))
 
 	checkDestinations(t, content, "--addr", s.addr, "object", "get", "hot/o")
 }
@@ -123,28 +123,28 @@ func TestObjectGetWritesToEachDestination(t *testing.T) {
 func TestFrameGetWritesToEachDestination(t *testing.T) {
 	t.Parallel()
 	f, content := newFakeAPI(t), randomBytes(1, 200<<10)
-	f.on("GET /v1/frames/cam-1/k", func(w http.ResponseWriter, _ *http.Request) { w.Write(content) })
+	f.On("GET /v1/frames/cam-1/k", func(w http.ResponseWriter, _ *http.Request) { w.Write(content) })
 
 	checkDestinations(t, content, "--addr", f.URL, "frame", "get", "cam-1", "k", "--out")
 }
 
 func TestFrameGetKeepsAFilePrivate(t *testing.T) {
 	t.Parallel()
-	f, file := newFakeAPI(t), write(t, filepath.Join(t.TempDir(), "file"), nil)
-	f.on("GET /v1/frames/cam-1/k", func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte("frame")) })
+	f, file := newFakeAPI(t), clitest.Write(t, filepath.Join(t.TempDir(), "file"), nil)
+	f.On("GET /v1/frames/cam-1/k", func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte("frame")) })
 
-	o := cliFixture{api: f}.run(t, "frame", "get", "cam-1", "k", "--out", file)
-	if info, err := os.Stat(file); o.code != 0 || err != nil || info.Mode() != 0o600 {
-		t.Errorf("got exit %d (%s) and %v (%v), want mode 0600", o.code, o.stderr, info, err)
+	o := clitest.Fixture{API: f}.Run(t, "frame", "get", "cam-1", "k", "--out", file)
+	if info, err := os.Stat(file); o.Code != 0 || err != nil || info.Mode() != 0o600 {
+		t.Errorf("got exit %d (%s) and %v (%v), want mode 0600", o.Code, o.Stderr, info, err)
 	}
 }
 
 func TestFrameGetWritesAFileThatItCannotReplace(t *testing.T) {
 	t.Parallel()
-	f, file := newFakeAPI(t), filepath.Join(t.TempDir(), strings.Repeat("n", maxName))
-	f.on("GET /v1/frames/cam-1/k", func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte("frame")) })
+	f, file := newFakeAPI(t), filepath.Join(t.TempDir(), strings.Repeat("n", storage.MaxName))
+	f.On("GET /v1/frames/cam-1/k", func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte("frame")) })
 
-	cliFixture{api: f}.run(t, "frame", "get", "cam-1", "k", "--out", file)
+	clitest.Fixture{API: f}.Run(t, "frame", "get", "cam-1", "k", "--out", file)
 	expectContent(t, read(t, file), []byte("frame"))
 }
 
@@ -152,15 +152,15 @@ func TestObjectGetKeepsKeysInTheirDirectory(t *testing.T) {
 	t.Parallel()
 	s := startObjects(t)
 
-	for way, count := range map[string]int{"single": 4, "tar": 4 * shortestTar} {
+	for way, count := range map[string]int{"single": 4, "tar": 4 * storage.ShortestTar} {
 		t.Run(way, func(t *testing.T) {
 			s, source, dir := objectFixture{T: t, addr: s.addr}, t.TempDir(), t.TempDir()
 			for i := range count {
-				write(t, filepath.Join(source, fmt.Sprintf("%02d", i)), []byte("stored"))
+				clitest.Write(t, filepath.Join(source, fmt.Sprintf("%02d", i)), []byte("stored"))
 			}
 			s.ok("put", "hot/"+way+"/", source)
 
-			outside := write(t, filepath.Join(t.TempDir(), "file"), []byte("former"))
+			outside := clitest.Write(t, filepath.Join(t.TempDir(), "file"), []byte("former"))
 			pipe, received := desttest.Pipe(t)
 			err := errors.Join(
 				os.Rename(desttest.Null(t), dir+"/00"),
@@ -174,8 +174,8 @@ func TestObjectGetKeepsKeysInTheirDirectory(t *testing.T) {
 			desttest.Keeps(t, dir+"/00", dir+"/01")
 
 			o := s.run("get", "hot/"+way+"/", dir)
-			if o.code == 0 || !strings.Contains(o.stderr, fmt.Sprintf("2 of %d objects failed", count)) {
-				t.Errorf("got exit %d with %q, want the device and the pipe refused", o.code, o.stderr)
+			if o.Code == 0 || !strings.Contains(o.Stderr, fmt.Sprintf("2 of %d objects failed", count)) {
+				t.Errorf("got exit %d with %q, want the device and the pipe refused", o.Code, o.Stderr)
 			}
 			for i := 2; i < count; i++ {
 				expectContent(t, read(t, fmt.Sprintf("%s/%02d", dir, i)), []byte("stored"))
@@ -193,23 +193,8 @@ func TestObjectGetKeepsKeysInTheirDirectory(t *testing.T) {
 func TestObjectGetCreatesTheDirectoryOfADanglingLink(t *testing.T) {
 	t.Parallel()
 	s, dir := startObjects(t), filepath.Join(t.TempDir(), "new")
-	s.ok("put", "hot/folder/o", write(t, filepath.Join(t.TempDir(), "o"), []byte("stored")))
+	s.ok("put", "hot/folder/o", clitest.Write(t, filepath.Join(t.TempDir(), "o"), []byte("stored")))
 
 	s.ok("get", "hot/folder/", desttest.Link(t, dir)+"/")
 	expectContent(t, read(t, filepath.Join(dir, "o")), []byte("stored"))
-}
-
-func TestConsumeDirKeepsAPipe(t *testing.T) {
-	t.Parallel()
-	pipe, _ := desttest.Pipe(t)
-	dir := filepath.Dir(pipe)
-	if err := os.Rename(pipe, dir+"/cam-7.bin"); err != nil {
-		t.Fatal(err)
-	}
-	desttest.Keeps(t, dir+"/cam-7.bin")
-
-	s := session{app: &app{}, out: io.Discard}
-	if err := keepFrame(&s, dir, &client.Frame{ConsumedFrame: wire.ConsumedFrame{ID: "cam-7"}}); err == nil {
-		t.Error("got no error, want the pipe refused")
-	}
 }

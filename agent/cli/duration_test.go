@@ -5,6 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/framedb/framedb/agent/cli/internal/command"
 )
 
 func TestDurationFlagsAllTakeDays(t *testing.T) {
@@ -28,7 +30,7 @@ func TestKeepIsShownAsTyped(t *testing.T) {
 	t.Parallel()
 	const hour = 3_600_000
 	for ms, want := range map[int64]string{168 * hour: "7d", 24 * hour: "24h", 36 * hour: "36h", 90_000: "1m30s"} {
-		if got := keepText(ms); got != want {
+		if got := command.KeepText(ms); got != want {
 			t.Errorf("%d ms: got %s, want %s", ms, got, want)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/framedb/framedb/agent/cli/internal/clitest"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/internal/video/recording"
@@ -23,7 +24,7 @@ func TestStatusFoldsFindingsOfOneKind(t *testing.T) {
 	list = append(list, wire.Finding{Source: "door", What: "the camera of source door (rtsp://door/...) is down on node node1: login refused"})
 
 	f := newFakeAPI(t)
-	f.answer("GET /v1/findings", list)
+	f.Answer("GET /v1/findings", list)
 	for _, c := range []struct {
 		line, text string
 		want       int
@@ -34,9 +35,9 @@ func TestStatusFoldsFindingsOfOneKind(t *testing.T) {
 		{"status --all", "→", 53},
 		{"status -o json", `"what"`, 53},
 	} {
-		o := cliFixture{api: f}.run(t, strings.Fields(c.line)...)
-		if got := strings.Count(o.stdout, c.text); got != c.want {
-			t.Errorf("%s: got %q %d times, want %d:\n%s", c.line, c.text, got, c.want, o.stdout)
+		o := clitest.Fixture{API: f}.Run(t, strings.Fields(c.line)...)
+		if got := strings.Count(o.Stdout, c.text); got != c.want {
+			t.Errorf("%s: got %q %d times, want %d:\n%s", c.line, c.text, got, c.want, o.Stdout)
 		}
 	}
 }
@@ -54,24 +55,24 @@ func TestGroupListSumsUpManySources(t *testing.T) {
 	}
 
 	f := newFakeAPI(t)
-	f.answer("GET /v1/groups", list)
+	f.Answer("GET /v1/groups", list)
 
 	want := `GROUP CLUSTERS SOURCES REMOTE CONSUMERS FPS LAG PENDING ACKED DROPPED FAILED LOST NOTES
 		(recordings) 30 30 0 0 0.0 0 0 0 0 0 0 30 without a consumer (!)
 		detector 30 30 4 1 0.0 60 (2.90 s) 0 300 0 0 30 2 silent, pid 7 keeps 3 MiB of shared memory (!)
 		no group reads 1 source
 		this sums up 61 rows; see them with --all, and fewer with --cluster`
-	got := cliFixture{api: f}.run(t, "group", "list").stdout
+	got := clitest.Fixture{API: f}.Run(t, "group", "list").Stdout
 	if fmt.Sprint(strings.Fields(got)) != fmt.Sprint(strings.Fields(want)) {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 
-	got = cliFixture{api: f}.run(t, "group", "list", "--all").stdout
+	got = clitest.Fixture{API: f}.Run(t, "group", "list", "--all").Stdout
 	if strings.Count(got, " cam-") != 60 || !strings.Contains(got, " NOTES\n") || !strings.Contains(got, "detector reads 4 of 30 sources on another node") {
 		t.Errorf("got\n%s\nwant each row, and the sources that are read on another node", got)
 	}
 
-	got = cliFixture{api: f}.run(t, "group", "list", "-o", "json").stdout
+	got = clitest.Fixture{API: f}.Run(t, "group", "list", "-o", "json").Stdout
 	if n := strings.Count(got, `"cam-`); n != 60 {
 		t.Errorf("got %d sources in JSON, want 60", n)
 	}

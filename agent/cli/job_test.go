@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/framedb/framedb/agent/cli/internal/command"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
@@ -62,7 +63,7 @@ func (fx jobFixture) execute(ctx context.Context, line string) (string, int) {
 
 func (fx jobFixture) executeArgs(ctx context.Context, args []string) (string, int) {
 	var out bytes.Buffer
-	root := newRoot(&app{program: "framedb", terminal: func(any) bool { return fx.answers != "" }}, "v1")
+	root := newRoot(&command.App{Program: "framedb", Terminal: func(any) bool { return fx.answers != "" }}, "v1")
 	root.SetArgs(append([]string{"--addr", fx.addr}, args...))
 	root.SetIn(strings.NewReader(fx.answers))
 	root.SetOut(&out)

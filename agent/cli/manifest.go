@@ -10,13 +10,15 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/framedb/framedb/agent/cli/internal/command"
+	"github.com/framedb/framedb/agent/cli/internal/storage"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/fleet/manifest"
 	"github.com/framedb/framedb/internal/text/yamlfile"
 )
 
-func exportCommand(a *app) *cobra.Command {
+func exportCommand(a *command.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "export",
 		Short: "Print the deployment's settings as a file for apply",
@@ -24,21 +26,21 @@ func exportCommand(a *app) *cobra.Command {
 permanent groups as YAML. Frames, objects and passwords are not exported; the file names
 other files that hold the passwords.`,
 		Example: "  framedb export > framedb.yaml",
-		RunE: a.run(func(ctx context.Context, s *session, _ []string) error {
-			d, err := manifest.Observe(ctx, s.client)
+		RunE: a.Run(func(ctx context.Context, s *command.Session, _ []string) error {
+			d, err := manifest.Observe(ctx, s.Client)
 			if err != nil {
 				return err
 			}
 			m, notes := d.Export()
 			for _, note := range notes {
-				s.note("%s", note)
+				s.Note("%s", note)
 			}
-			if s.json() {
-				return s.print(m, nil)
+			if s.JSON() {
+				return s.Print(m, nil)
 			}
 			text, err := m.YAML()
 			if err == nil {
-				_, err = s.out.Write(text)
+				_, err = s.Out.Write(text)
 			}
 			return err
 		}),
@@ -59,7 +61,7 @@ type applyOutput struct {
 	Unchanged int               `json:"unchanged"`
 }
 
-func applyCommand(a *app) *cobra.Command {
+func applyCommand(a *command.App) *cobra.Command {
 	var o applyOptions
 	cmd := &cobra.Command{
 		Use:   "apply --file FILE",
@@ -72,24 +74,24 @@ you give --delete-data.
 
 If --wait expires, the work continues and the exit code is 5.`,
 		Example: "  framedb apply -f framedb.yaml --prune --dry-run\n  framedb apply -f framedb.yaml",
-		RunE:    a.run(func(ctx context.Context, s *session, _ []string) error { return applyManifest(ctx, s, o) }),
+		RunE:    a.Run(func(ctx context.Context, s *command.Session, _ []string) error { return applyManifest(ctx, s, o) }),
 	}
 	f := cmd.Flags()
 	f.StringVarP(&o.file, "file", "f", "", "the YAML or JSON file, - for stdin")
 	f.BoolVar(&o.dryRun, "dry-run", false, "print the changes without making them")
 	f.BoolVar(&o.prune, "prune", false, "remove what the file does not list")
 	f.BoolVar(&o.deleteData, "delete-data", false, "allow changes that delete frames, recordings, objects or backups")
-	f.DurationVar(&o.wait, "wait", defaultWait, "how long to wait until changed clusters and instances are ready; 0 does not wait")
+	f.DurationVar(&o.wait, "wait", command.DefaultWait, "how long to wait until changed clusters and instances are ready; 0 does not wait")
 	return cmd
 }
 
-func applyManifest(ctx context.Context, s *session, o applyOptions) error {
+func applyManifest(ctx context.Context, s *command.Session, o applyOptions) error {
 	plan, err := planManifest(ctx, s, o)
 	if err != nil {
 		return err
 	}
 	for _, note := range plan.Notes {
-		s.note("%s", note)
+		s.Note("%s", note)
 	}
 	var losses, details []string
 	for _, c := range plan.Changes {
@@ -100,18 +102,18 @@ func applyManifest(ctx context.Context, s *session, o applyOptions) error {
 	switch {
 	case o.dryRun:
 		if len(losses) > 0 {
-			s.note("the changes that delete data need --delete-data")
+			s.Note("the changes that delete data need --delete-data")
 		}
-		warnOfFolders(ctx, s, newBuckets(plan.Changes), false)
+		storage.WarnOfFolders(ctx, s, newBuckets(plan.Changes), false)
 		return printApplied(s, applyOutput{true, plan.Changes, plan.Unchanged})
 	case len(losses) > 0:
 		return wire.Errorf(wire.CodeConflict, "nothing was changed: the file would delete data of %s; correct it, or give --delete-data\n%s", strings.Join(losses, ", "), strings.Join(details, "\n"))
 	}
-	bar := s.progress("applying")
-	applied, err := plan.Apply(ctx, s.client, func(done int) { bar.set(done, len(plan.Changes), "changes") })
-	bar.finish()
+	bar := s.Progress("applying")
+	applied, err := plan.Apply(ctx, s.Client, func(done int) { bar.Set(done, len(plan.Changes), "changes") })
+	bar.Finish()
 	printed := printApplied(s, applyOutput{false, applied, plan.Unchanged})
-	warnOfFolders(ctx, s, newBuckets(applied), true)
+	storage.WarnOfFolders(ctx, s, newBuckets(applied), true)
 	if err != nil {
 		return fmt.Errorf("%w\n%d of %d changes were made; apply the file again to make the rest", err, len(applied), len(plan.Changes))
 	}
@@ -128,34 +130,34 @@ func newBuckets(changes []manifest.Change) (names []wire.FrameDBID) {
 	return names
 }
 
-func planManifest(ctx context.Context, s *session, o applyOptions) (*manifest.Plan, error) {
+func planManifest(ctx context.Context, s *command.Session, o applyOptions) (*manifest.Plan, error) {
 	if o.file == "" {
-		return nil, usagef(s.cmd, "give --file FILE, or --file - for stdin")
+		return nil, command.Usagef(s.Cmd, "give --file FILE, or --file - for stdin")
 	}
-	text, err := readInput(s.cmd.InOrStdin(), o.file, yamlfile.MaxSize+1)
+	text, err := command.ReadInput(s.Cmd.InOrStdin(), o.file, yamlfile.MaxSize+1)
 	if err != nil {
-		return nil, usage(s.cmd, err)
+		return nil, command.Usage(s.Cmd, err)
 	}
 	m, err := manifest.Read(text, filepath.Dir(o.file))
 	if err != nil {
-		return nil, usagef(s.cmd, "--file %s: %v", o.file, err)
+		return nil, command.Usagef(s.Cmd, "--file %s: %v", o.file, err)
 	}
-	d, err := manifest.Observe(ctx, s.client)
+	d, err := manifest.Observe(ctx, s.Client)
 	if err != nil {
 		return nil, err
 	}
-	if err := m.CompareCameras(ctx, s.client, d); err != nil {
+	if err := m.CompareCameras(ctx, s.Client, d); err != nil {
 		return nil, err
 	}
-	if err := m.CheckOrigins(ctx, s.client, d); err != nil {
+	if err := m.CheckOrigins(ctx, s.Client, d); err != nil {
 		return nil, err
 	}
 	plan, err := manifest.NewPlan(m, d, o.prune)
 	if err != nil {
 		return nil, fmt.Errorf("--file %s: %w", o.file, err)
 	}
-	return plan, plan.Measure(ctx, manifest.Data{Backups: s.client.Backups, Objects: func(ctx context.Context, id wire.FrameDBID) (*objects.Store, error) {
-		store, err := s.openObjects(ctx, id)
+	return plan, plan.Measure(ctx, manifest.Data{Backups: s.Client.Backups, Objects: func(ctx context.Context, id wire.FrameDBID) (*objects.Store, error) {
+		store, err := s.OpenObjects(ctx, id)
 		return store.Store, err
 	}})
 }
@@ -164,45 +166,45 @@ func planManifest(ctx context.Context, s *session, o applyOptions) (*manifest.Pl
 func describeChange(c manifest.Change) string {
 	lines := []string{c.String()}
 	for _, v := range c.Values {
-		lines = append(lines, printable(v.String()))
+		lines = append(lines, command.Printable(v.String()))
 	}
 	for _, loss := range c.Losses {
-		lines = append(lines, printable(loss.String()))
+		lines = append(lines, command.Printable(loss.String()))
 	}
 	return strings.Join(lines, "\n  ")
 }
 
-func printApplied(s *session, a applyOutput) error {
+func printApplied(s *command.Session, a applyOutput) error {
 	if a.Changes == nil {
 		a.Changes = []manifest.Change{}
 	}
-	return s.print(a, func() {
+	return s.Print(a, func() {
 		for _, c := range a.Changes {
-			fmt.Fprintln(s.out, describeChange(c))
+			fmt.Fprintln(s.Out, describeChange(c))
 		}
 		state := "made"
 		if a.DryRun {
 			state = "planned"
 		}
-		fmt.Fprintf(s.out, "%s %s, %d unchanged\n", plural(len(a.Changes), "change"), state, a.Unchanged)
+		fmt.Fprintf(s.Out, "%s %s, %d unchanged\n", command.Plural(len(a.Changes), "change"), state, a.Unchanged)
 	})
 }
 
 // awaitChanges waits until the created and updated clusters and instances match their specs.
-func awaitChanges(ctx context.Context, s *session, changes []manifest.Change, wait time.Duration) (err error) {
+func awaitChanges(ctx context.Context, s *command.Session, changes []manifest.Change, wait time.Duration) (err error) {
 	end := time.Now().Add(wait)
 	for _, c := range changes {
 		switch {
 		case wait <= 0 || c.Action == manifest.Remove:
 		case c.Kind == manifest.KindCluster:
 			var row wire.Cluster
-			if row, err = s.client.Cluster(ctx, wire.ClusterName(c.Name)); err == nil {
-				_, err = await(ctx, s.client, wire.TableClusters, row, clusterState, time.Until(end), func(*wire.Cluster) {})
+			if row, err = s.Client.Cluster(ctx, wire.ClusterName(c.Name)); err == nil {
+				_, err = command.Await(ctx, s.Client, wire.TableClusters, row, command.ClusterState, time.Until(end), func(*wire.Cluster) {})
 			}
 		case c.Kind == manifest.KindStorage, c.Kind == manifest.KindBucket:
 			var row wire.PersistentInstance
-			if row, err = s.client.PersistentInstance(ctx, wire.FrameDBID(c.Name)); err == nil {
-				_, err = await(ctx, s.client, wire.TablePersistent, row, storageState, time.Until(end), func(*wire.PersistentInstance) {})
+			if row, err = s.Client.PersistentInstance(ctx, wire.FrameDBID(c.Name)); err == nil {
+				_, err = command.Await(ctx, s.Client, wire.TablePersistent, row, command.StorageState, time.Until(end), func(*wire.PersistentInstance) {})
 			}
 		}
 		if err != nil {

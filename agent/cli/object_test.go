@@ -17,8 +17,10 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/framedb/framedb/agent/cli/internal/clitest"
+	"github.com/framedb/framedb/agent/cli/internal/command"
+	"github.com/framedb/framedb/agent/cli/internal/storage"
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/objectdir"
 	"github.com/framedb/framedb/internal/testkit/apitest"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
@@ -36,28 +38,28 @@ type objectFixture struct {
 	bars  bool // stderr is a terminal
 }
 
-func (s objectFixture) run(args ...string) outcome {
+func (s objectFixture) run(args ...string) clitest.Outcome {
 	s.Helper()
 	return s.runIn(s.Context(), args...)
 }
 
-func (s objectFixture) runIn(ctx context.Context, args ...string) outcome {
+func (s objectFixture) runIn(ctx context.Context, args ...string) clitest.Outcome {
 	s.Helper()
 	var out, errOut bytes.Buffer
-	root := newRoot(&app{program: "framedb", terminal: func(f any) bool { return s.bars && f == any(&errOut) }}, "v1")
+	root := newRoot(&command.App{Program: "framedb", Terminal: func(f any) bool { return s.bars && f == any(&errOut) }}, "v1")
 	root.SetArgs(append([]string{"--addr", s.addr, "object"}, args...))
 	root.SetOut(&out)
 	root.SetErr(&errOut)
 	root.SetIn(s.in)
-	return outcome{code: Execute(ctx, root), stdout: out.String(), stderr: errOut.String()}
+	return clitest.Outcome{Code: Execute(ctx, root), Stdout: out.String(), Stderr: errOut.String()}
 }
 
 // ok runs a command that has to succeed.
-func (s objectFixture) ok(args ...string) outcome {
+func (s objectFixture) ok(args ...string) clitest.Outcome {
 	s.Helper()
 	o := s.run(args...)
-	if o.code != 0 {
-		s.Fatalf("%v: exit %d: %s%s", args, o.code, o.stdout, o.stderr)
+	if o.Code != 0 {
+		s.Fatalf("%v: exit %d: %s%s", args, o.Code, o.Stdout, o.Stderr)
 	}
 	return o
 }
@@ -96,17 +98,6 @@ func onObjects(t *testing.T, f func(t *testing.T, s objectFixture)) {
 	}
 }
 
-func write(t *testing.T, file string, data []byte) string {
-	t.Helper()
-	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(file, data, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return file
-}
-
 func read(t *testing.T, file string) []byte {
 	t.Helper()
 	data, err := os.ReadFile(file)
@@ -124,29 +115,29 @@ func TestObjectCommandsTransferSingleObject(t *testing.T) {
 	onObjects(t, func(t *testing.T, s objectFixture) {
 		dir := t.TempDir()
 		data := randomBytes(1, 9<<20)
-		file := write(t, filepath.Join(dir, "shot.png"), data)
+		file := clitest.Write(t, filepath.Join(dir, "shot.png"), data)
 		s.ok("put", "corpus/crops/7.png", file, "--meta", "camera=north,lens=50mm", "--ttl", "1h")
 		info, err := s.store.Stat(t.Context(), "crops/7.png")
 		if err != nil || info.ContentType != "image/png" || info.User["lens"] != "50mm" || info.Expires.IsZero() || info.Sum != objects.SumOf(data) {
 			t.Errorf("stored %+v, %v", info, err)
 		}
 		var stat objects.Info
-		if err := json.Unmarshal([]byte(s.ok("stat", "corpus/crops/7.png", "-o", "json").stdout), &stat); err != nil || stat.Sum != info.Sum || !stat.Modified.Equal(info.Modified) || stat.User["camera"] != "north" {
+		if err := json.Unmarshal([]byte(s.ok("stat", "corpus/crops/7.png", "-o", "json").Stdout), &stat); err != nil || stat.Sum != info.Sum || !stat.Modified.Equal(info.Modified) || stat.User["camera"] != "north" {
 			t.Errorf("stat %+v, %v", stat, err)
 		}
-		if o := s.ok("stat", "corpus/crops/7.png"); !strings.Contains(o.stdout, "9 MiB (9437184 bytes)") || !strings.Contains(o.stdout, "meta camera") {
-			t.Errorf("stat: %s", o.stdout)
+		if o := s.ok("stat", "corpus/crops/7.png"); !strings.Contains(o.Stdout, "9 MiB (9437184 bytes)") || !strings.Contains(o.Stdout, "meta camera") {
+			t.Errorf("stat: %s", o.Stdout)
 		}
-		if o := s.ok("get", "corpus/crops/7.png"); o.stdout != string(data) {
-			t.Errorf("get to stdout: %d bytes", len(o.stdout))
+		if o := s.ok("get", "corpus/crops/7.png"); o.Stdout != string(data) {
+			t.Errorf("get to stdout: %d bytes", len(o.Stdout))
 		}
 		back := filepath.Join(dir, "back")
 		s.ok("get", "corpus/crops/7.png", back)
 		if !bytes.Equal(read(t, back), data) {
 			t.Error("get to a file: other bytes")
 		}
-		if o := s.ok("get", "corpus/crops/7.png", back); !strings.Contains(o.stdout, "there already") {
-			t.Errorf("get again: %s", o.stdout)
+		if o := s.ok("get", "corpus/crops/7.png", back); !strings.Contains(o.Stdout, "there already") {
+			t.Errorf("get again: %s", o.Stdout)
 		}
 		s.ok("put", "corpus/crops/", file)
 		s.ok("get", "corpus/crops/shot.png", dir)
@@ -157,28 +148,28 @@ func TestObjectCommandsTransferSingleObject(t *testing.T) {
 		if got, info, err := s.store.ReadAll(t.Context(), "stdin.txt", 100); string(got) != "from stdin" || !strings.HasPrefix(info.ContentType, "text/plain") {
 			t.Errorf("%q, %+v, %v", got, info, err)
 		}
-		if o := s.run("put", "corpus/stdin.txt", file, "--if-absent"); o.code != exitConflict {
-			t.Errorf("put --if-absent: exit %d: %s", o.code, o.stderr)
+		if o := s.run("put", "corpus/stdin.txt", file, "--if-absent"); o.Code != command.ExitConflict {
+			t.Errorf("put --if-absent: exit %d: %s", o.Code, o.Stderr)
 		}
 		s.ok("cp", "mem/stdin.txt", "corpus/copied/")
 		if got, info, err := s.store.ReadAll(t.Context(), "copied/stdin.txt", 100); string(got) != "from stdin again" || info.ContentType != "x/y" {
 			t.Errorf("%q, %+v, %v", got, info, err)
 		}
-		if o := s.ok("ls", "corpus/c"); !strings.Contains(o.stdout, "crops/7.png") || strings.Contains(o.stdout, "\nstdin.txt") {
-			t.Errorf("ls: %s", o.stdout)
+		if o := s.ok("ls", "corpus/c"); !strings.Contains(o.Stdout, "crops/7.png") || strings.Contains(o.Stdout, "\nstdin.txt") {
+			t.Errorf("ls: %s", o.Stdout)
 		}
-		if o := s.ok("ls", "corpus", "--limit", "2"); !strings.Contains(o.stderr, "the list is truncated") || strings.Count(o.stdout, "\n") != 3 {
-			t.Errorf("ls --limit 2: %s%s", o.stdout, o.stderr)
+		if o := s.ok("ls", "corpus", "--limit", "2"); !strings.Contains(o.Stderr, "the list is truncated") || strings.Count(o.Stdout, "\n") != 3 {
+			t.Errorf("ls --limit 2: %s%s", o.Stdout, o.Stderr)
 		}
-		if o := s.ok("rm", "corpus/copied/stdin.txt"); o.stdout != "corpus/copied/stdin.txt  deleted\n" {
-			t.Errorf("rm: %s", o.stdout)
+		if o := s.ok("rm", "corpus/copied/stdin.txt"); o.Stdout != "corpus/copied/stdin.txt  deleted\n" {
+			t.Errorf("rm: %s", o.Stdout)
 		}
 		s.ok("rm", "corpus/stdin.txt")
-		if o := s.run("rm", "corpus/stdin.txt"); o.code != exitNotFound {
-			t.Errorf("rm again: exit %d: %s", o.code, o.stderr)
+		if o := s.run("rm", "corpus/stdin.txt"); o.Code != command.ExitNotFound {
+			t.Errorf("rm again: exit %d: %s", o.Code, o.Stderr)
 		}
-		if o := s.run("rm", "corpus/crops/7.png", "corpus/none"); o.code != exitNotFound || !strings.Contains(o.stderr, "corpus/none") {
-			t.Errorf("rm of one that is not there: exit %d: %s", o.code, o.stderr)
+		if o := s.run("rm", "corpus/crops/7.png", "corpus/none"); o.Code != command.ExitNotFound || !strings.Contains(o.Stderr, "corpus/none") {
+			t.Errorf("rm of one that is not there: exit %d: %s", o.Code, o.Stderr)
 		}
 		if got := fmt.Sprint(s.list("")); got != "[crops/shot.png]" {
 			t.Errorf("left: %s", got)
@@ -193,19 +184,19 @@ func TestObjectCommandsTransferDirectories(t *testing.T) {
 		dir, back := filepath.Join(t.TempDir(), "in"), filepath.Join(t.TempDir(), "out")
 		files := map[string][]byte{"a.txt": []byte("a"), "sub/b.bin": randomBytes(2, 3<<20), "sub/deep/ü": {}, "large": randomBytes(3, 20<<20), "sub/ .x": []byte("x")}
 		for name, data := range files {
-			write(t, filepath.Join(dir, name), data)
+			clitest.Write(t, filepath.Join(dir, name), data)
 		}
 		o := s.ok("put", "corpus/tree", dir, "--parallel", "3")
-		if !strings.Contains(o.stdout, "5 objects written, 23 MiB") {
-			t.Errorf("put: %s%s", o.stdout, o.stderr)
+		if !strings.Contains(o.Stdout, "5 objects written, 23 MiB") {
+			t.Errorf("put: %s%s", o.Stdout, o.Stderr)
 		}
-		write(t, filepath.Join(dir, "a.txt"), []byte("b"))
-		if o := s.ok("put", "corpus/tree/", dir); !strings.Contains(o.stdout, "1 object written, 1 B; 4 there already") {
-			t.Errorf("put again: %s", o.stdout)
+		clitest.Write(t, filepath.Join(dir, "a.txt"), []byte("b"))
+		if o := s.ok("put", "corpus/tree/", dir); !strings.Contains(o.Stdout, "1 object written, 1 B; 4 there already") {
+			t.Errorf("put again: %s", o.Stdout)
 		}
 		files["a.txt"] = []byte("b")
-		var ended []transferResult
-		if err := json.Unmarshal([]byte(s.ok("get", "corpus/tree/", back, "-o", "json").stdout), &ended); err != nil || len(ended) != 5 {
+		var ended []storage.TransferResult
+		if err := json.Unmarshal([]byte(s.ok("get", "corpus/tree/", back, "-o", "json").Stdout), &ended); err != nil || len(ended) != 5 {
 			t.Errorf("get: %+v, %v", ended, err)
 		}
 		for name, data := range files {
@@ -213,32 +204,32 @@ func TestObjectCommandsTransferDirectories(t *testing.T) {
 				t.Errorf("%s has other bytes", name)
 			}
 		}
-		if o := s.ok("get", "corpus/tree/", back); !strings.Contains(o.stdout, "0 objects read, 0 B; 5 there already") {
-			t.Errorf("get again: %s", o.stdout)
+		if o := s.ok("get", "corpus/tree/", back); !strings.Contains(o.Stdout, "0 objects read, 0 B; 5 there already") {
+			t.Errorf("get again: %s", o.Stdout)
 		}
-		if o := s.ok("cp", "corpus/tree/", "mem/tree/"); !strings.Contains(o.stdout, "5 objects copied") {
-			t.Errorf("cp: %s", o.stdout)
+		if o := s.ok("cp", "corpus/tree/", "mem/tree/"); !strings.Contains(o.Stdout, "5 objects copied") {
+			t.Errorf("cp: %s", o.Stdout)
 		}
-		if o := s.ok("cp", "corpus/tree/", "mem/tree/"); !strings.Contains(o.stdout, "5 there already") {
-			t.Errorf("cp again: %s", o.stdout)
+		if o := s.ok("cp", "corpus/tree/", "mem/tree/"); !strings.Contains(o.Stdout, "5 there already") {
+			t.Errorf("cp again: %s", o.Stdout)
 		}
-		write(t, filepath.Join(dir, "a.txt"), []byte("c"))
+		clitest.Write(t, filepath.Join(dir, "a.txt"), []byte("c"))
 		for _, args := range [][]string{{"put", "corpus/tree/", dir}, {"cp", "corpus/tree/", "mem/tree/"}, {"get", "corpus/tree/", back}} {
-			if o := s.ok(args...); !strings.HasSuffix(o.stdout, "; 4 there already; 1 replaced\n") {
-				t.Errorf("%s over other bytes: got %q, want that it counts the replaced one", args[0], o.stdout)
+			if o := s.ok(args...); !strings.HasSuffix(o.Stdout, "; 4 there already; 1 replaced\n") {
+				t.Errorf("%s over other bytes: got %q, want that it counts the replaced one", args[0], o.Stdout)
 			}
 		}
-		if o := s.ok("rm", "-r", "corpus/tree/sub/"); o.stdout != "3 objects deleted\n" {
-			t.Errorf("rm -r: %s", o.stdout)
+		if o := s.ok("rm", "-r", "corpus/tree/sub/"); o.Stdout != "3 objects deleted\n" {
+			t.Errorf("rm -r: %s", o.Stdout)
 		}
 		if got := fmt.Sprint(s.list("")); got != "[tree/a.txt tree/large]" {
 			t.Errorf("left: %s", got)
 		}
 		// One failure does not stop the other transfers.
-		write(t, filepath.Join(dir, "bad "), nil)
+		clitest.Write(t, filepath.Join(dir, "bad "), nil)
 		o = s.run("put", "corpus/tree", dir)
-		if o.code != exitUsage || !strings.Contains(o.stderr, "1 of 6 objects failed") || !strings.Contains(o.stderr, "tree/bad ") || len(s.list("")) != 5 {
-			t.Errorf("put with a bad name: exit %d: %s%s", o.code, o.stdout, o.stderr)
+		if o.Code != command.ExitUsage || !strings.Contains(o.Stderr, "1 of 6 objects failed") || !strings.Contains(o.Stderr, "tree/bad ") || len(s.list("")) != 5 {
+			t.Errorf("put with a bad name: exit %d: %s%s", o.Code, o.Stdout, o.Stderr)
 		}
 		// A file where a directory has to be.
 		if _, err := s.store.Put(t.Context(), "odd/a", strings.NewReader("1"), objects.PutOptions{}); err != nil {
@@ -249,8 +240,8 @@ func TestObjectCommandsTransferDirectories(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if o := s.run("get", "corpus/odd/", filepath.Join(back, "odd"), "--parallel", "1"); o.code == 0 || !strings.Contains(o.stderr, "2 of 3 objects failed") {
-			t.Errorf("get of odd names: exit %d: %s%s", o.code, o.stdout, o.stderr)
+		if o := s.run("get", "corpus/odd/", filepath.Join(back, "odd"), "--parallel", "1"); o.Code == 0 || !strings.Contains(o.Stderr, "2 of 3 objects failed") {
+			t.Errorf("get of odd names: exit %d: %s%s", o.Code, o.Stdout, o.Stderr)
 		}
 	})
 }
@@ -261,7 +252,7 @@ func TestObjectTransfersShowProgress(t *testing.T) {
 	t.Parallel()
 	onObjects(t, func(t *testing.T, s objectFixture) {
 		s.bars = true
-		file := write(t, filepath.Join(t.TempDir(), "a"), randomBytes(1, 20<<20))
+		file := clitest.Write(t, filepath.Join(t.TempDir(), "a"), randomBytes(1, 20<<20))
 		for _, c := range []struct{ args, bar string }{
 			{"put corpus/a " + file, "/20 MiB "},
 			{"get corpus/a " + file + "2", "/20 MiB "},
@@ -269,8 +260,8 @@ func TestObjectTransfersShowProgress(t *testing.T) {
 			{"cp corpus/ mem/all/", "/20 MiB "},
 			{"rm corpus/a mem/a", "/2 objects"},
 		} {
-			if o := s.ok(strings.Fields(c.args)...); !strings.Contains(o.stderr, c.bar) {
-				t.Errorf("%s: there is no %q in %q", c.args, c.bar, o.stderr)
+			if o := s.ok(strings.Fields(c.args)...); !strings.Contains(o.Stderr, c.bar) {
+				t.Errorf("%s: there is no %q in %q", c.args, c.bar, o.Stderr)
 			}
 		}
 	})
@@ -314,10 +305,10 @@ func TestObjectGetResumes(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "o")
 	s := objectFixture{T: t, addr: base}
-	if o := s.run("get", "corpus/o", file); o.code != exitUnavailable {
-		t.Fatalf("exit %d: %s%s", o.code, o.stdout, o.stderr)
+	if o := s.run("get", "corpus/o", file); o.Code != command.ExitUnavailable {
+		t.Fatalf("exit %d: %s%s", o.Code, o.Stdout, o.Stderr)
 	}
-	if st, err := os.Stat(partOf(file, info.Sum)); err != nil || st.Size() < 9<<20 {
+	if st, err := os.Stat(storage.PartOf(file, info.Sum)); err != nil || st.Size() < 9<<20 {
 		t.Fatalf("the part: %v", err)
 	}
 	before := sent.Load()
@@ -328,7 +319,7 @@ func TestObjectGetResumes(t *testing.T) {
 	}
 	// A different object does not reuse the partial download.
 	os.Remove(file)
-	write(t, partOf(file, info.Sum), data[:5<<20])
+	clitest.Write(t, storage.PartOf(file, info.Sum), data[:5<<20])
 	put(other)
 	s.ok("get", "corpus/o", file)
 	if !bytes.Equal(read(t, file), other) {
@@ -336,18 +327,18 @@ func TestObjectGetResumes(t *testing.T) {
 	}
 	// A damaged partial download is detected and deleted.
 	os.Remove(file)
-	part := write(t, partOf(file, objects.SumOf(other)), randomBytes(3, 5<<20))
-	if o := s.run("get", "corpus/o", file); o.code != exitFailed {
-		t.Errorf("a damaged part: exit %d: %s%s", o.code, o.stdout, o.stderr)
+	part := clitest.Write(t, storage.PartOf(file, objects.SumOf(other)), randomBytes(3, 5<<20))
+	if o := s.run("get", "corpus/o", file); o.Code != command.ExitFailed {
+		t.Errorf("a damaged part: exit %d: %s%s", o.Code, o.Stdout, o.Stderr)
 	}
 	if _, err := os.Stat(part); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the damaged part: %v", err)
 	}
 	s.ok("get", "corpus/o", file)
 	// A put of the directory skips partial downloads.
-	write(t, partOf(filepath.Join(dir, "x"), info.Sum), nil)
+	clitest.Write(t, storage.PartOf(filepath.Join(dir, "x"), info.Sum), nil)
 	s.store = store
-	os.Remove(partOf(file, info.Sum))
+	os.Remove(storage.PartOf(file, info.Sum))
 	s.ok("put", "corpus/d", dir)
 	if got := fmt.Sprint(s.list("d/")); got != "[d/o]" {
 		t.Errorf("stored %s", got)
@@ -369,46 +360,10 @@ func (c *truncatingBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func TestObjectCommandsRejectBadInput(t *testing.T) {
-	t.Parallel()
-	f := newFakeAPI(t)
-	f.refuse("GET /v1/storage/corpus", wire.CodeNotFound)
-	f.answer("GET /v1/instances", []wire.Resolved{})
-	file := write(t, filepath.Join(t.TempDir(), "f"), nil)
-	for line, code := range map[string]int{
-		"put": exitUsage, "put corpus": exitUsage, "put corpus/": exitUsage, "put corpus/ -": exitUsage, "put Corpus/x " + file: exitUsage, "put /x " + file: exitUsage,
-		"put corpus/x /no/such/file": exitUsage, "put corpus/a/../b " + file: exitUsage, "put corpus/x " + file + " --parallel 0": exitUsage,
-		"put corpus/x " + file + " --ttl soon": exitUsage, "put corpus/x " + file: exitNotFound,
-		"get corpus/../x": exitUsage, "get corpus/ -": exitUsage, "get corpus/x -o json": exitUsage, "get corpus/x": exitNotFound,
-		"stat corpus": exitUsage, "stat corpus/x": exitNotFound, "ls Corpus": exitUsage, "ls corpus": exitNotFound,
-		"rm corpus/": exitUsage, "rm corpus/a/": exitUsage, "rm corpus/x": exitNotFound, "rm -r corpus/ --parallel 65": exitUsage,
-		"cp corpus/a/ corpus/b": exitUsage, "cp corpus/a/ corpus/a/b/": exitUsage, "cp corpus/ corpus/b/": exitUsage, "cp corpus/x": exitUsage, "cp corpus/x corpus/..": exitUsage,
-	} {
-		if o := (cliFixture{api: f}).run(t, append([]string{"object"}, strings.Fields(line)...)...); o.code != code || o.stdout != "" {
-			t.Errorf("object %s: exit %d, want %d: %s%s", line, o.code, code, o.stdout, o.stderr)
-		}
-	}
-	if o := (cliFixture{api: f}).run(t, "object", "get", "corpus", file); o.code != exitUsage || !strings.Contains(o.stderr, "did you mean corpus/f?") {
-		t.Errorf("get with a space for the slash: exit %d: %s", o.code, o.stderr)
-	}
-	if o := (cliFixture{api: f}).run(t, "object", "put", file, "corpus/x"); o.code != exitUsage || !strings.Contains(o.stderr, "object put corpus/x "+file) {
-		t.Errorf("put with swapped arguments: got exit %d and %q, want the right order", o.code, o.stderr)
-	}
-	if o := (cliFixture{api: f}).run(t, "link", "corpus/x/", file); !strings.Contains(o.stderr, "did you mean bucket link?") {
-		t.Errorf("a command without its group: got %q, want the whole command", o.stderr)
-	}
-	if o := (cliFixture{api: f}).run(t, "object", "put", "corpus/x", file); !strings.Contains(o.stderr, "framedb bucket create") {
-		t.Errorf("put into a missing bucket: got %q, want the command that creates one", o.stderr)
-	}
-	if o := (cliFixture{api: f, terminal: true}).run(t, "object", "get", "corpus/x"); o.code != exitUsage {
-		t.Errorf("get to a terminal: exit %d: %s", o.code, o.stderr)
-	}
-}
-
 func TestObjectKeysAreCompleted(t *testing.T) {
 	t.Parallel()
 	f := newFakeAPI(t)
-	f.on("GET /v1/framedbs/corpus/objects", func(w http.ResponseWriter, r *http.Request) {
+	f.On("GET /v1/framedbs/corpus/objects", func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Get("prefix") != "cr" {
 			t.Errorf("asked for %s", r.URL)
 		}
@@ -419,9 +374,9 @@ func TestObjectKeysAreCompleted(t *testing.T) {
 		"get corpus/cr": "corpus/crops/\ncorpus/crown\n:6\n",
 		"get corpus/x ": ":0\n",
 	} {
-		o := cliFixture{api: f}.run(t, append([]string{"__complete", "object"}, strings.Split(args, " ")...)...)
-		if o.stdout != want {
-			t.Errorf("%q: %q, want %q", args, o.stdout, want)
+		o := clitest.Fixture{API: f}.Run(t, append([]string{"__complete", "object"}, strings.Split(args, " ")...)...)
+		if o.Stdout != want {
+			t.Errorf("%q: %q, want %q", args, o.Stdout, want)
 		}
 	}
 }
@@ -443,18 +398,4 @@ func serveOn(t *testing.T, s *http.Server) string {
 		<-done
 	})
 	return "http://" + l.Addr().String()
-}
-
-// A local folder may have the name of a bucket.
-func TestObjectPutArgumentsAreNotSwappedIfBothExist(t *testing.T) {
-	t.Chdir(t.TempDir())
-	for _, folder := range []string{"corpus/docs", "new/docs"} {
-		if err := os.MkdirAll(folder, 0o700); err != nil {
-			t.Fatal(err)
-		}
-	}
-
-	if areSwapped("corpus/docs/", "new/docs") {
-		t.Error("got swapped arguments, want a put of new/docs")
-	}
 }

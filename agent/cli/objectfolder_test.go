@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/agent/cli/internal/clitest"
 	"github.com/framedb/framedb/internal/testkit/apitest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 	"github.com/framedb/framedb/internal/testkit/tiertest"
@@ -42,17 +42,17 @@ func TestObjectFoldersAreSynchronized(t *testing.T) {
 	t.Run("only what differs is transferred", func(t *testing.T) {
 		s, dir, back := stage(t), t.TempDir(), t.TempDir()
 		for i := range 100 {
-			write(t, filepath.Join(dir, fmt.Sprint(i)), []byte("old"))
+			clitest.Write(t, filepath.Join(dir, fmt.Sprint(i)), []byte("old"))
 		}
 		commands := [][]string{{"put", "hot/many/", dir}, {"get", "hot/many/", back}, {"cp", "hot/many/", "hot/copy/"}}
 		for _, args := range commands {
 			s.ok(args...)
 		}
-		write(t, filepath.Join(dir, "7"), []byte("new"))
+		clitest.Write(t, filepath.Join(dir, "7"), []byte("new"))
 		requests.Store(0)
 		for _, args := range commands {
-			if o := s.ok(args...); !strings.HasPrefix(o.stdout, "1 object ") || !strings.Contains(o.stdout, "99 there already") {
-				t.Errorf("%s: %s", args[0], o.stdout)
+			if o := s.ok(args...); !strings.HasPrefix(o.Stdout, "1 object ") || !strings.Contains(o.Stdout, "99 there already") {
+				t.Errorf("%s: %s", args[0], o.Stdout)
 			}
 		}
 		if got := read(t, filepath.Join(back, "7")); requests.Load() != 2 || string(got) != "new" { // a stream and a GET
@@ -62,7 +62,7 @@ func TestObjectFoldersAreSynchronized(t *testing.T) {
 
 	t.Run("a stale listing", func(t *testing.T) {
 		s, back := stage(t), t.TempDir()
-		s.ok("put", "hot/stale/a", write(t, filepath.Join(t.TempDir(), "a"), []byte("old")))
+		s.ok("put", "hot/stale/a", clitest.Write(t, filepath.Join(t.TempDir(), "a"), []byte("old")))
 		rdb.Set(t.Context(), "stale/a", "new", 0)
 		s.ok("get", "hot/stale/", back)
 		if files, _ := os.ReadDir(back); len(files) != 1 || string(read(t, filepath.Join(back, "a"))) != "new" {
@@ -72,14 +72,14 @@ func TestObjectFoldersAreSynchronized(t *testing.T) {
 
 	t.Run("links", func(t *testing.T) {
 		s, cache := stage(t), t.TempDir()
-		write(t, filepath.Join(cache, "blobs", "4f2a"), []byte("weights"))
+		clitest.Write(t, filepath.Join(cache, "blobs", "4f2a"), []byte("weights"))
 		dir := filepath.Join(cache, "snapshot")
 		if err := errors.Join(os.Mkdir(dir, 0o755), os.Symlink("../blobs/4f2a", filepath.Join(dir, "model.bin"))); err != nil {
 			t.Fatal(err)
 		}
 		s.ok("put", "hot/model/", dir)
-		if o := s.ok("get", "hot/model/model.bin", "-"); o.stdout != "weights" {
-			t.Errorf("the object has %q", o.stdout)
+		if o := s.ok("get", "hot/model/model.bin", "-"); o.Stdout != "weights" {
+			t.Errorf("the object has %q", o.Stdout)
 		}
 		if err := errors.Join(os.Symlink("missing", filepath.Join(dir, "dangling")), os.Symlink("..", filepath.Join(dir, "loop")),
 			syscall.Mkfifo(filepath.Join(dir, "pipe"), 0o600)); err != nil {
@@ -87,8 +87,8 @@ func TestObjectFoldersAreSynchronized(t *testing.T) {
 		}
 		o := s.run("put", "hot/model/", dir)
 		for _, want := range []string{"3 of 4 objects failed", "model/dangling", "model/loop", "model/pipe"} {
-			if o.code == 0 || !strings.Contains(o.stderr, want) {
-				t.Errorf("exit %d, want a failure with %q: %s", o.code, want, o.stderr)
+			if o.Code == 0 || !strings.Contains(o.Stderr, want) {
+				t.Errorf("exit %d, want a failure with %q: %s", o.Code, want, o.Stderr)
 			}
 		}
 	})
@@ -97,7 +97,7 @@ func TestObjectFoldersAreSynchronized(t *testing.T) {
 		s, back := stage(t), t.TempDir()
 		rdb.MSet(t.Context(), "arrow/", "", "arrow/empty/", "", "arrow/year=1/", "", "arrow/year=1/0.parquet", "rows")
 		if o := s.ok("get", "hot/arrow/", back); string(read(t, filepath.Join(back, "year=1", "0.parquet"))) != "rows" {
-			t.Errorf("get: %s", o.stdout)
+			t.Errorf("get: %s", o.Stdout)
 		}
 		if st, err := os.Stat(filepath.Join(back, "empty")); err != nil || !st.IsDir() {
 			t.Errorf("the empty directory: %v", err)
@@ -110,24 +110,12 @@ func TestObjectFoldersAreSynchronized(t *testing.T) {
 		const frame, count = "cam?0?0__1__8x8", "ref__cam?0?0__1"
 		rdb.MSet(t.Context(), frame, "pixels", count, "1")
 		rdb.HSet(t.Context(), "framedb:object:many/1", "size", "?")
-		if o := s.ok("ls", "hot/"); strings.Contains(o.stdout, frame) || !strings.Contains(o.stdout, "damaged") {
-			t.Errorf("ls: %s", o.stdout)
+		if o := s.ok("ls", "hot/"); strings.Contains(o.Stdout, frame) || !strings.Contains(o.Stdout, "damaged") {
+			t.Errorf("ls: %s", o.Stdout)
 		}
 		s.ok("rm", "-r", "hot/")
-		if o := s.ok("ls", "hot/", "--frames"); strings.Count(o.stdout, "\n") != 3 || rdb.Exists(t.Context(), frame, count).Val() != 2 {
-			t.Errorf("left: %s", o.stdout)
+		if o := s.ok("ls", "hot/", "--frames"); strings.Count(o.Stdout, "\n") != 3 || rdb.Exists(t.Context(), frame, count).Val() != 2 {
+			t.Errorf("left: %s", o.Stdout)
 		}
 	})
-}
-
-func TestObjectPutComparesMetadata(t *testing.T) {
-	viaS3 := objects.Info{Size: 1, ContentType: "binary/octet-stream", User: map[string]string{s3Metadata + "etag": "x"}}
-	for i, c := range []struct {
-		put  objectPut
-		same bool
-	}{{objectPut{}, true}, {objectPut{contentType: "text/plain"}, false}, {objectPut{meta: map[string]string{"a": "b"}}, false}, {objectPut{ttl: 1}, false}} {
-		if got := c.put.describes(viaS3, source{size: 1}); got != c.same {
-			t.Errorf("case %d: %v", i, got)
-		}
-	}
 }

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/framedb/framedb/agent/cli/internal/clitest"
 	"github.com/framedb/framedb/internal/testkit/apitest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 	"github.com/framedb/framedb/internal/testkit/tiertest"
@@ -76,7 +77,7 @@ func TestObjectGetReadsAFolderFromTars(t *testing.T) {
 	content := func(i int) string { return "content of " + name(i) }
 	source := t.TempDir()
 	for i := range count {
-		write(t, filepath.Join(source, name(i)), []byte(content(i)))
+		clitest.Write(t, filepath.Join(source, name(i)), []byte(content(i)))
 	}
 
 	for label, c := range map[string]struct {
@@ -110,12 +111,12 @@ func TestObjectGetReadsAFolderFromTars(t *testing.T) {
 			s, dir := objectFixture{T: t, addr: serveOn(t, &http.Server{Handler: c.proxy})}, t.TempDir()
 			s.ok("put", "hot/"+label+"/", source)
 			for i := range c.present {
-				write(t, filepath.Join(dir, name(i)), []byte(content(i)))
+				clitest.Write(t, filepath.Join(dir, name(i)), []byte(content(i)))
 			}
 
 			o := s.run("get", "hot/"+label+"/", dir)
-			if (o.code == 0) != (c.stderr == "") || !strings.Contains(o.stderr, c.stderr) {
-				t.Errorf("got exit %d with %q, want the complaint %q", o.code, o.stderr, c.stderr)
+			if (o.Code == 0) != (c.stderr == "") || !strings.Contains(o.Stderr, c.stderr) {
+				t.Errorf("got exit %d with %q, want the complaint %q", o.Code, o.Stderr, c.stderr)
 			}
 			for i := range count {
 				got, err := os.ReadFile(filepath.Join(dir, name(i)))

@@ -7,6 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/framedb/framedb/agent/cli/internal/clitest"
+	"github.com/framedb/framedb/agent/cli/internal/command"
+	"github.com/framedb/framedb/agent/cli/internal/storage"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/linktest"
@@ -30,7 +33,7 @@ func TestCommandsTakeLinkedFiles(t *testing.T) {
 		"empty": "", "large.bin": string(randomBytes(1, 300<<10)), "a b/caf\u00e9.txt": "composed", "a b/cafe\u0301.txt": "decomposed",
 		strings.Repeat("n", 230): "long",
 	}
-	for i := range 2 * shortestTar {
+	for i := range 2 * storage.ShortestTar {
 		fx.files[fmt.Sprintf("small/%02d", i)] = fmt.Sprint("small ", i)
 	}
 	fx.origin.WriteAll(fx.files)
@@ -76,19 +79,19 @@ func testLinkedFilesAreNamed(fx linkedFixture) {
 
 func testLinkNamesTheOrderOfArguments(fx linkedFixture) {
 	for _, directory := range []string{fx.origin.Path, ".", "../cli"} {
-		fx.run("bucket link "+directory+" corpus/swapped/", exitUsage, "give BUCKET/FOLDER/ first")
+		fx.run("bucket link "+directory+" corpus/swapped/", command.ExitUsage, "give BUCKET/FOLDER/ first")
 	}
-	fx.run("bucket link corpus "+fx.origin.Path, exitUsage, "cannot take the whole bucket")
+	fx.run("bucket link corpus "+fx.origin.Path, command.ExitUsage, "cannot take the whole bucket")
 }
 
 func testLinkedFilesAreReadOnly(fx linkedFixture) {
-	file := write(fx.T, filepath.Join(fx.TempDir(), "file"), []byte("stored"))
+	file := clitest.Write(fx.T, filepath.Join(fx.TempDir(), "file"), []byte("stored"))
 	fx.run("object put corpus/a-stored "+file, 0)
 
-	fx.run("object put corpus/in/new "+file, exitFailed, "is in the link")
-	fx.run("object cp corpus/a-stored corpus/in/new", exitFailed, "is in the link")
-	fx.run("object rm corpus/in/empty", exitFailed, "is in the link")
-	fx.run("object rm -r corpus/", exitFailed, "nothing was deleted.*framedb bucket unlink")
+	fx.run("object put corpus/in/new "+file, command.ExitFailed, "is in the link")
+	fx.run("object cp corpus/a-stored corpus/in/new", command.ExitFailed, "is in the link")
+	fx.run("object rm corpus/in/empty", command.ExitFailed, "is in the link")
+	fx.run("object rm -r corpus/", command.ExitFailed, "nothing was deleted.*framedb bucket unlink")
 	fx.run("object stat corpus/a-stored", 0, "checksum")
 }
 
@@ -111,7 +114,7 @@ func testLinkedDownloadResumes(fx linkedFixture) {
 
 	// The part's own bytes show that they were not read again.
 	file := filepath.Join(fx.TempDir(), "file")
-	write(fx.T, partOf(file, info.Sum), []byte("begun"))
+	clitest.Write(fx.T, storage.PartOf(file, info.Sum), []byte("begun"))
 	if out := fx.run("object get -o json corpus/in/large.bin "+file, 0); strings.Contains(out, "checksum") {
 		fx.Errorf("got %s, want no stamp in the place of a checksum", out)
 	}
@@ -136,7 +139,7 @@ func testLinkedFolderIsDownloaded(fx linkedFixture) {
 	// No scan has seen these changes, which keep the sizes.
 	fx.files["small/03"] = "other 3"
 	fx.origin.Write("small/03", fx.files["small/03"])
-	write(fx.T, filepath.Join(dir, "small/04"), []byte("wrong 4"))
+	clitest.Write(fx.T, filepath.Join(dir, "small/04"), []byte("wrong 4"))
 	wantSkipped(dir, len(fx.files)-2)
 
 	// A download into the origin finds nothing to write.
@@ -169,7 +172,7 @@ func testLinksAreApplied(fx linkedFixture) {
 	file := filepath.Join(fx.TempDir(), "framedb.yaml")
 	apply := func(text, flags string, code int, patterns ...string) {
 		fx.Helper()
-		fx.run("apply --wait 0 -f "+write(fx.T, file, []byte(text))+flags, code, patterns...)
+		fx.run("apply --wait 0 -f "+clitest.Write(fx.T, file, []byte(text))+flags, code, patterns...)
 	}
 
 	exported := fx.run("export", 0, "links:", "origin: "+fx.origin.Path)
@@ -187,7 +190,7 @@ func testLinksAreApplied(fx linkedFixture) {
 
 func testNodeOfALinkStays(fx linkedFixture) {
 	fx.Propose(state.PutLink{Bucket: "corpus", Spec: wire.LinkSpec{Folder: "far/", Origin: "/data", Node: "n3"}})
-	fx.run("node remove n3", exitConflict, `has the directory of the link "corpus/far/"`)
+	fx.run("node remove n3", command.ExitConflict, `has the directory of the link "corpus/far/"`)
 
 	fx.run("bucket unlink corpus/far/", 0)
 	fx.run("node remove n3", 0)

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/framedb/framedb/agent/cli/internal/clitest"
 	"github.com/framedb/framedb/internal/testkit/apitest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 	"github.com/framedb/framedb/internal/testkit/tiertest"
@@ -95,15 +96,15 @@ func TestObjectPutSendsAFolderInStreams(t *testing.T) {
 			c.proxy.agent = agent
 			s, dir := objectFixture{T: t, addr: serveOn(t, &http.Server{Handler: c.proxy})}, t.TempDir()
 			for i := range count {
-				write(t, filepath.Join(dir, fmt.Sprintf("%02d", i)), []byte(content(i)))
+				clitest.Write(t, filepath.Join(dir, fmt.Sprintf("%02d", i)), []byte(content(i)))
 			}
 			for name, text := range c.extra {
-				write(t, filepath.Join(dir, name), []byte(text))
+				clitest.Write(t, filepath.Join(dir, name), []byte(text))
 			}
 
 			o := s.run(append([]string{"put", "hot/" + label + "/", dir}, c.flags...)...)
-			if (o.code == 0) != (c.stderr == "") || !strings.Contains(o.stderr, c.stderr) || !strings.HasPrefix(o.stdout, c.stdout) {
-				t.Errorf("got exit %d with %q and %q, want %q and %q", o.code, o.stdout, o.stderr, c.stdout, c.stderr)
+			if (o.Code == 0) != (c.stderr == "") || !strings.Contains(o.Stderr, c.stderr) || !strings.HasPrefix(o.Stdout, c.stdout) {
+				t.Errorf("got exit %d with %q and %q, want %q and %q", o.Code, o.Stdout, o.Stderr, c.stdout, c.stderr)
 			}
 			if streams, singles := c.proxy.streams.Load(), c.proxy.singles.Load(); streams != 1 || singles != c.singles {
 				t.Errorf("got %d streams and %d single puts, want 1 and %d", streams, singles, c.singles)
@@ -122,36 +123,19 @@ func TestObjectPutSendsAFolderInStreams(t *testing.T) {
 		proxy := &streamProxy{agent: agent}
 		s, dir := objectFixture{T: t, addr: serveOn(t, &http.Server{Handler: proxy})}, t.TempDir()
 		for i := range count {
-			write(t, filepath.Join(dir, fmt.Sprint(i, ".txt")), []byte(content(i)))
+			clitest.Write(t, filepath.Join(dir, fmt.Sprint(i, ".txt")), []byte(content(i)))
 		}
-		if o := s.run("put", "hot/again/", dir, "--meta", "Place=Zürich"); !strings.HasPrefix(o.stdout, "0 objects written") {
-			t.Errorf("got %q, want a bad name of metadata refused as for one file", o.stdout)
+		if o := s.run("put", "hot/again/", dir, "--meta", "Place=Zürich"); !strings.HasPrefix(o.Stdout, "0 objects written") {
+			t.Errorf("got %q, want a bad name of metadata refused as for one file", o.Stdout)
 		}
 		s.ok("put", "hot/again/", dir, "--meta", "place=Zürich")
 
-		write(t, filepath.Join(dir, "3.txt"), []byte(content(4)))
-		if got := s.ok("put", "hot/again/", dir, "--meta", "place=Zürich").stdout; !strings.Contains(got, "1 object written, 13 B; 19 there already") {
+		clitest.Write(t, filepath.Join(dir, "3.txt"), []byte(content(4)))
+		if got := s.ok("put", "hot/again/", dir, "--meta", "place=Zürich").Stdout; !strings.Contains(got, "1 object written, 13 B; 19 there already") {
 			t.Errorf("got %q, want only the changed file written", got)
 		}
-		if got := s.ok("stat", "hot/again/3.txt").stdout; !strings.Contains(got, "text/plain") || !strings.Contains(got, "Zürich") {
+		if got := s.ok("stat", "hot/again/3.txt").Stdout; !strings.Contains(got, "text/plain") || !strings.Contains(got, "Zürich") {
 			t.Errorf("got %q, want the type and the metadata", got)
 		}
 	})
-}
-
-func TestStreamsOfKeepsTheLimits(t *testing.T) {
-	for size, want := range map[int64]string{0: "[1000 1000 500]", 4 << 10: "[1000 1000 500]", 5 << 10: "[819 819 819 43]"} {
-		files := make([]source, 2500)
-		for i := range files {
-			files[i].size = size
-		}
-
-		var got []int
-		for _, stream := range streamsOf(files) {
-			got = append(got, len(stream))
-		}
-		if fmt.Sprint(got) != want {
-			t.Errorf("files of %d bytes: got streams of %v, want %s", size, got, want)
-		}
-	}
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/framedb/framedb/agent/cli/internal/clitest"
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -15,8 +16,8 @@ func TestCommandsSayThatTheirBucketIsDown(t *testing.T) {
 	row.Bodies = &wire.Bodies{Node: "node1", Set: "site"}
 	f := newFakeAPI(t)
 	serve := func() {
-		f.answer("GET /v1/storage", []wire.PersistentInstance{row})
-		f.answer("GET /v1/storage/corpus", row)
+		f.Answer("GET /v1/storage", []wire.PersistentInstance{row})
+		f.Answer("GET /v1/storage/corpus", row)
 	}
 
 	serve()
@@ -24,17 +25,17 @@ func TestCommandsSayThatTheirBucketIsDown(t *testing.T) {
 		"job results corpus words", "job results site words", "job status corpus words", "job list corpus", "object stat corpus/a",
 		"backup create corpus --target s3", "backup restore gone b --to corpus --target s3",
 	} {
-		if o := (cliFixture{api: f}).run(t, strings.Fields(line)...); !strings.HasPrefix(o.stderr, want) {
-			t.Errorf("%s: got %q, want %q first", line, o.stderr, want)
+		if o := (clitest.Fixture{API: f}).Run(t, strings.Fields(line)...); !strings.HasPrefix(o.Stderr, want) {
+			t.Errorf("%s: got %q, want %q first", line, o.Stderr, want)
 		}
 	}
-	if o := (cliFixture{api: f}).run(t, "job", "results", "other", "words"); strings.Contains(o.stderr, "waiting") {
-		t.Errorf("got %q, want nothing about another bucket", o.stderr)
+	if o := (clitest.Fixture{API: f}).Run(t, "job", "results", "other", "words"); strings.Contains(o.Stderr, "waiting") {
+		t.Errorf("got %q, want nothing about another bucket", o.Stderr)
 	}
 
 	row.Status.Ready.TiDB = 1
 	serve()
-	if o := (cliFixture{api: f}).run(t, "job", "results", "corpus", "words"); strings.Contains(o.stderr, "waiting") {
-		t.Errorf("got %q, want nothing about a degraded bucket whose database answers", o.stderr)
+	if o := (clitest.Fixture{API: f}).Run(t, "job", "results", "corpus", "words"); strings.Contains(o.Stderr, "waiting") {
+		t.Errorf("got %q, want nothing about a degraded bucket whose database answers", o.Stderr)
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/framedb/framedb/agent/cli/internal/clitest"
+	"github.com/framedb/framedb/agent/cli/internal/command"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/remedytest"
 	"github.com/framedb/framedb/raftstore/state"
@@ -17,10 +19,10 @@ func (fx remedyFixture) newLink() wire.LinkSpec {
 		Exclude: []string{"private", "*.tmp"},
 	}
 	fx.must(os.MkdirAll(filepath.Join(spec.Origin, "private"), 0o700))
-	write(fx.T, filepath.Join(spec.Origin, "public.txt"), []byte("public"))
-	write(fx.T, filepath.Join(spec.Origin, "private", "pay.txt"), []byte("private"))
+	clitest.Write(fx.T, filepath.Join(spec.Origin, "public.txt"), []byte("public"))
+	clitest.Write(fx.T, filepath.Join(spec.Origin, "private", "pay.txt"), []byte("private"))
 
-	fx.output(exitOK, "bucket", "link", "corpus/"+spec.Folder, spec.Origin, "--shared", "--exclude", "private", "--exclude", "*.tmp")
+	fx.output(command.ExitOK, "bucket", "link", "corpus/"+spec.Folder, spec.Origin, "--shared", "--exclude", "private", "--exclude", "*.tmp")
 	fx.T.Cleanup(func() { fx.api.Propose(state.RemoveLink{Bucket: "corpus", Folder: spec.Folder}) })
 	return spec
 }
@@ -34,41 +36,41 @@ func testRemedyOfAMovedLink(fx remedyFixture) {
 	spec := fx.newLink()
 	fx.must(os.Rename(spec.Origin, spec.Origin+" moved"))
 	spec.Origin += " moved"
-	fx.output(exitUnavailable, "bucket", "scan", "corpus")
+	fx.output(command.ExitUnavailable, "bucket", "scan", "corpus")
 
 	fx.follow(fx.status(), "framedb bucket link", "ORIGIN", spec.Origin)
 	fx.wantLink("corpus", spec)
-	fx.run("bucket list", exitOK, "ready", `private '\*.tmp'`)
-	fx.output(exitNotFound, "object", "stat", "corpus/"+spec.Folder+"private/pay.txt")
+	fx.run("bucket list", command.ExitOK, "ready", `private '\*.tmp'`)
+	fx.output(command.ExitNotFound, "object", "stat", "corpus/"+spec.Folder+"private/pay.txt")
 }
 
 func testRemedyOfAReplacedOrigin(fx remedyFixture) {
 	spec := fx.newLink()
 	fx.must(os.Rename(spec.Origin, spec.Origin+" former"))
 	fx.must(os.Mkdir(spec.Origin, 0o700))
-	refusal := fx.output(exitUnavailable, "bucket", "scan", "corpus")
+	refusal := fx.output(command.ExitUnavailable, "bucket", "scan", "corpus")
 
 	if fx.hasTokens {
 		fx.useToken("writer")
-		fx.output(exitFailed, remedytest.Args(fx.T, refusal, "framedb bucket scan")...)
+		fx.output(command.ExitFailed, remedytest.Args(fx.T, refusal, "framedb bucket scan")...)
 		fx.useToken("admin")
 	}
 
 	fx.follow(refusal, "framedb bucket scan")
-	fx.run("bucket scan corpus", exitOK, "has 0 files")
+	fx.run("bucket scan corpus", command.ExitOK, "has 0 files")
 	fx.wantLink("corpus", spec)
 }
 
 func testRemedyOfFilesThatAreLeftOut(fx remedyFixture) {
 	spec := fx.newLink()
 
-	write(fx.T, filepath.Join(spec.Origin, "scan-\xff"), []byte("no key"))
-	fx.follow(fx.output(exitOK, "bucket", "scan", "corpus"), "framedb bucket link", "PATTERN", "scan-*")
+	clitest.Write(fx.T, filepath.Join(spec.Origin, "scan-\xff"), []byte("no key"))
+	fx.follow(fx.output(command.ExitOK, "bucket", "scan", "corpus"), "framedb bucket link", "PATTERN", "scan-*")
 
-	write(fx.T, filepath.Join(spec.Origin, "job-\xff"), []byte("no key"))
+	clitest.Write(fx.T, filepath.Join(spec.Origin, "job-\xff"), []byte("no key"))
 	job := []string{"job", "run", "corpus/" + spec.Folder, "linked", "--", "cat"}
-	fx.follow(fx.output(exitConflict, job...), "framedb bucket link", "PATTERN", "job-*")
-	fx.output(exitOK, job...)
+	fx.follow(fx.output(command.ExitConflict, job...), "framedb bucket link", "PATTERN", "job-*")
+	fx.output(command.ExitOK, job...)
 
 	spec.Exclude = append(spec.Exclude, "scan-*", "job-*")
 	fx.wantLink("corpus", spec)
@@ -81,7 +83,7 @@ func testRemedyOfALinksNode(fx remedyFixture) {
 	far.Node = "n4"
 	refusal := func() string {
 		fx.api.Propose(state.PutLink{Bucket: "corpus", Spec: far})
-		return fx.output(exitConflict, "node", "remove", "n4")
+		return fx.output(command.ExitConflict, "node", "remove", "n4")
 	}
 
 	fx.follow(refusal(), "framedb bucket unlink")
@@ -91,13 +93,13 @@ func testRemedyOfALinksNode(fx remedyFixture) {
 	fx.wantLink("corpus", spec)
 
 	refusal()
-	fx.follow(fx.output(exitOK, "node", "drain", "n4"), "framedb bucket link", "DIRECTORY", spec.Origin, "NEW", "n1")
+	fx.follow(fx.output(command.ExitOK, "node", "drain", "n4"), "framedb bucket link", "DIRECTORY", spec.Origin, "NEW", "n1")
 	fx.wantLink("corpus", spec)
 }
 
 func testRemedyOfADroppedPattern(fx remedyFixture) {
 	spec := fx.newLink()
-	warning := fx.output(exitOK, "bucket", "link", "corpus/"+spec.Folder, spec.Origin, "--shared", "--exclude", "*.tmp")
+	warning := fx.output(command.ExitOK, "bucket", "link", "corpus/"+spec.Folder, spec.Origin, "--shared", "--exclude", "*.tmp")
 
 	fx.follow(warning, "framedb bucket link")
 	slices.Reverse(spec.Exclude)
@@ -108,10 +110,10 @@ func testRemedyOfALinkOfASet(fx remedyFixture) {
 	fx.api.BucketWith("parts-n1", fx.database, wire.Bodies{Node: "n1", Set: "parts"})
 	origin := filepath.Join(fx.TempDir(), "inbox")
 	fx.must(os.Mkdir(origin, 0o700))
-	fx.output(exitOK, "bucket", "link", "parts/inbox/", origin, "--exclude", "private")
+	fx.output(command.ExitOK, "bucket", "link", "parts/inbox/", origin, "--exclude", "private")
 
 	fx.must(os.Rename(origin, origin+"2"))
-	fx.output(exitUnavailable, "bucket", "scan", "parts")
+	fx.output(command.ExitUnavailable, "bucket", "scan", "parts")
 	fx.follow(fx.status(), "framedb bucket link parts/", "ORIGIN", origin+"2")
 
 	fx.wantLink("parts-n1", wire.LinkSpec{Folder: "inbox/", Origin: origin + "2", Node: "n1", Exclude: []string{"private"}})

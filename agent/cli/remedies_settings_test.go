@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"github.com/framedb/framedb/agent/cli/internal/clitest"
+	"github.com/framedb/framedb/agent/cli/internal/command"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/raftstore/state"
@@ -10,7 +12,7 @@ import (
 func (fx remedyFixture) refusal(line string) string {
 	fx.Helper()
 	out, code := fx.execute(fx.Context(), line)
-	if code == exitOK {
+	if code == command.ExitOK {
 		fx.Fatalf("%s: got\n%s\nwant a refusal", line, out)
 	}
 	return out
@@ -19,14 +21,14 @@ func (fx remedyFixture) refusal(line string) string {
 func testRemediesOfJobs(fx remedyFixture) {
 	fx.put("corpus/docs/a", "a")
 	fx.put("corpus/texts/a", "a")
-	fx.run("job run corpus/docs/ copy -- cat", exitOK)
-	fx.run("job run corpus/docs/ copy --version 2 -- cat", exitOK)
+	fx.run("job run corpus/docs/ copy -- cat", command.ExitOK)
+	fx.run("job run corpus/docs/ copy --version 2 -- cat", command.ExitOK)
 
 	fx.follow(fx.refusal("job run corpus/docs/ copy -- cat"), "framedb job retry")
-	fx.run("job run corpus/docs/ copy -- cat", exitOK)
+	fx.run("job run corpus/docs/ copy -- cat", command.ExitOK)
 
 	fx.follow(fx.refusal("job run corpus/texts/ copy -- cat"), "framedb job remove")
-	fx.run("job run corpus/texts/ copy -- cat", exitOK)
+	fx.run("job run corpus/texts/ copy -- cat", command.ExitOK)
 }
 
 func testRemedyOfADeadAddress(fx remedyFixture) {
@@ -42,10 +44,10 @@ func testRemedyOfADeadAddress(fx remedyFixture) {
 
 func testRemediesOfBuckets(fx remedyFixture) {
 	fx.begin(fx.refusal("recording start --stage detector --to archive"), "framedb bucket create")
-	fx.run("recording start --stage detector --to archive", exitOK)
+	fx.run("recording start --stage detector --to archive", command.ExitOK)
 
 	fx.follow(fx.refusal("bucket remove archive"), "framedb recording stop")
-	fx.run("export", exitOK, "!detector")
+	fx.run("export", command.ExitOK, "!detector")
 
 	fx.begin(fx.refusal("storage update archive --size 20Gi --wait 1ms"), "framedb bucket update")
 	fx.wantEqual(fx.instance("archive").Bodies.Size, "20Gi")
@@ -56,7 +58,7 @@ func testRemediesOfBuckets(fx remedyFixture) {
 		Bodies:   &wire.Bodies{Node: "n1", Set: "video", Size: "2Ti", Identity: "0123456789abcdef"},
 	}})
 	first := fx.instance("video-n1")
-	password := write(fx.T, fx.TempDir()+"/password", []byte("a-long-password"))
+	password := clitest.Write(fx.T, fx.TempDir()+"/password", []byte("a-long-password"))
 	fx.begin(findings.GrowSetCommand(&first), "framedb bucket create", "PASSWORD_FILE", password)
 
 	second := fx.instance("video-n2")
@@ -85,7 +87,7 @@ func testRemediesOfClusters(fx remedyFixture) {
 	fx.wantEqual(fx.clusterSpec("wide"), want)
 
 	fx.begin(fx.refusal("source map gate --cluster tuned --groups"), "framedb cluster update")
-	fx.run("source map gate --cluster tuned --groups", exitOK)
+	fx.run("source map gate --cluster tuned --groups", command.ExitOK)
 	want.AcrossNodes, want.MaxMemoryPolicy = false, "noeviction"
 	fx.wantEqual(fx.clusterSpec("tuned"), want)
 }
@@ -93,22 +95,22 @@ func testRemediesOfClusters(fx remedyFixture) {
 func testRemediesOfSources(fx remedyFixture) {
 	for name, tag := range map[wire.ClusterName]wire.NodeTag{"near": "node-1", "far": "site"} {
 		fx.api.Propose(state.CreateClusters{Names: []wire.ClusterName{name}, Spec: wire.ClusterSpec{NodeTag: tag, Replicas: 1, Quorum: 1}})
-		fx.run("source map door --sizes 8x8 --cluster "+string(name), exitOK)
+		fx.run("source map door --sizes 8x8 --cluster "+string(name), command.ExitOK)
 	}
 
-	fx.follow(fx.output(exitOK, "ingestion", "set", "door", "--record", "corpus", "--ttl", "1m"), "framedb source metadata")
-	fx.run("source metadata door --node-tag node-1", exitOK, `"groups":true`, "8x8")
+	fx.follow(fx.output(command.ExitOK, "ingestion", "set", "door", "--record", "corpus", "--ttl", "1m"), "framedb source metadata")
+	fx.run("source metadata door --node-tag node-1", command.ExitOK, `"groups":true`, "8x8")
 
-	fx.run("recording stop door", exitOK)
-	fx.follow(fx.output(exitOK, "ingestion", "update", "door", "--target", "corpus"), "framedb ingestion update")
-	fx.run("ingestion show door -o json", exitOK, "60000", "!corpus")
+	fx.run("recording stop door", command.ExitOK)
+	fx.follow(fx.output(command.ExitOK, "ingestion", "update", "door", "--target", "corpus"), "framedb ingestion update")
+	fx.run("ingestion show door -o json", command.ExitOK, "60000", "!corpus")
 
-	fx.run("source map hall --groups --cluster near", exitOK)
-	fx.run("ingestion set hall --ack replicated:1 --ttl 1m", exitOK)
+	fx.run("source map hall --groups --cluster near", command.ExitOK)
+	fx.run("ingestion set hall --ack replicated:1 --ttl 1m", command.ExitOK)
 	fx.follow(fx.refusal("source metadata hall --local"), "framedb ingestion update")
-	fx.run("source metadata hall --local", exitOK)
+	fx.run("source metadata hall --local", command.ExitOK)
 	fx.follow(fx.refusal("ingestion update hall --ack replicated:1"), "framedb source metadata")
-	fx.run("ingestion update hall --ack replicated:1 -o json", exitOK, "60000")
+	fx.run("ingestion update hall --ack replicated:1 -o json", command.ExitOK, "60000")
 }
 
 func testRemediesOfNodes(fx remedyFixture) {
@@ -117,11 +119,11 @@ func testRemediesOfNodes(fx remedyFixture) {
 	fx.api.Propose(state.LabelNode{Name: "n2"})
 
 	fx.follow(fx.status(), "framedb node label", "NODE", "n3")
-	fx.run("node list", exitOK, `n3 .*gpu`)
+	fx.run("node list", command.ExitOK, `n3 .*gpu`)
 
 	fx.api.BucketWith("lost", fx.database, wire.Bodies{Node: "n4"})
 	fx.begin(fx.refusal("node remove n4"), "framedb bucket remove")
 
 	fx.follow(fx.status(), "framedb node remove")
-	fx.run("node remove n4", exitNotFound)
+	fx.run("node remove n4", command.ExitNotFound)
 }

@@ -5,6 +5,8 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/framedb/framedb/agent/cli/internal/clitest"
+	"github.com/framedb/framedb/agent/cli/internal/command"
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
@@ -58,7 +60,7 @@ func newRemedyFixture(t *testing.T, hasTokens bool) remedyFixture {
 			return
 		}
 
-		file := write(t, filepath.Join(t.TempDir(), "tokens"), []byte("ada admin admin-0123456789\nwalt writer writer-0123456789\n"))
+		file := clitest.Write(t, filepath.Join(t.TempDir(), "tokens"), []byte("ada admin admin-0123456789\nwalt writer writer-0123456789\n"))
 		var err error
 		if cfg.Tokens, err = httpapi.OpenTokens(file, cfg.Logger); err != nil {
 			t.Fatal(err)
@@ -77,7 +79,7 @@ func newRemedyFixture(t *testing.T, hasTokens bool) remedyFixture {
 
 // useToken holds until the end of the present test.
 func (fx remedyFixture) useToken(role string) {
-	fx.Setenv(client.EnvTokenFile, write(fx.T, filepath.Join(fx.TempDir(), "token"), []byte(role+"-0123456789")))
+	fx.Setenv(client.EnvTokenFile, clitest.Write(fx.T, filepath.Join(fx.TempDir(), "token"), []byte(role+"-0123456789")))
 }
 
 func (fx remedyFixture) output(code int, args ...string) string {
@@ -92,16 +94,16 @@ func (fx remedyFixture) output(code int, args ...string) string {
 // follow runs the remedy in a text, which must succeed.
 func (fx remedyFixture) follow(text, start string, fill ...string) string {
 	fx.Helper()
-	return fx.output(exitOK, remedytest.Args(fx.T, text, start, fill...)...)
+	return fx.output(command.ExitOK, remedytest.Args(fx.T, text, start, fill...)...)
 }
 
 // begin runs a remedy that would wait for an owner's work, which this API never does.
 func (fx remedyFixture) begin(text, start string, fill ...string) {
 	fx.Helper()
-	fx.output(exitUnavailable, append(remedytest.Args(fx.T, text, start, fill...), "--wait", "1ms")...)
+	fx.output(command.ExitUnavailable, append(remedytest.Args(fx.T, text, start, fill...), "--wait", "1ms")...)
 }
 
-func (fx remedyFixture) status() string { return fx.output(exitOK, "status", "--all") }
+func (fx remedyFixture) status() string { return fx.output(command.ExitOK, "status", "--all") }
 
 func (fx remedyFixture) must(err error) {
 	fx.Helper()

@@ -2,13 +2,15 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/framedb/framedb/agent/cli/internal/clusters"
+	"github.com/framedb/framedb/agent/cli/internal/command"
+	"github.com/framedb/framedb/agent/cli/internal/storage"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/findings"
 )
@@ -18,18 +20,6 @@ const statusRows = 20
 
 // findingsOfAKind is how many similar findings the status screen shows.
 const findingsOfAKind = 3
-
-// errDegraded is returned by `status --check` when a finding is more than a notice.
-var errDegraded = errors.New("the deployment is degraded")
-
-// phaseUnknown is shown for a stored phase that its owner cannot keep up to date.
-const phaseUnknown wire.Phase = "unknown"
-
-// healthUnknown is the same for a member's health.
-const healthUnknown wire.Health = "unknown"
-
-// ownerAway is the reason that is shown with them.
-const ownerAway = "its owner is unavailable"
 
 // statusReport is the stored status together with the agent's current findings.
 type statusReport struct {
@@ -42,22 +32,22 @@ type statusReport struct {
 	drained  map[wire.NodeName]bool
 }
 
-func statusCommand(a *app) *cobra.Command {
+func statusCommand(a *command.App) *cobra.Command {
 	var check, all bool
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show an overview of the deployment and its problems",
-		RunE: a.run(func(ctx context.Context, s *session, _ []string) (err error) {
+		RunE: a.Run(func(ctx context.Context, s *command.Session, _ []string) (err error) {
 			st := statusReport{unfolded: all, withJobs: !check}
-			if st.Status, err = s.client.Status(ctx); err != nil {
+			if st.Status, err = s.Client.Status(ctx); err != nil {
 				return err
 			}
-			if st.Findings, err = findings.Fetch(ctx, s.client, &st.Status); err != nil {
+			if st.Findings, err = findings.Fetch(ctx, s.Client, &st.Status); err != nil {
 				return err
 			}
 			st.Degraded = findings.Degraded(st.Findings)
 			if err = showStatus(ctx, s, &st); err == nil && check && len(st.listed(false)) > 0 {
-				return errDegraded
+				return command.ErrDegraded
 			}
 			return err
 		}),
@@ -67,19 +57,19 @@ func statusCommand(a *app) *cobra.Command {
 	return cmd
 }
 
-func showStatus(ctx context.Context, s *session, st *statusReport) error {
-	if s.json() {
-		return s.print(st, nil)
+func showStatus(ctx context.Context, s *command.Session, st *statusReport) error {
+	if s.JSON() {
+		return s.Print(st, nil)
 	}
-	addr, err := s.client.Addr(ctx)
+	addr, err := s.Client.Addr(ctx)
 	if err != nil {
 		return err
 	}
-	raft, err := s.client.Raft(ctx)
+	raft, err := s.Client.Raft(ctx)
 	if err != nil {
 		return err
 	}
-	st.drained = drainedNodes(ctx, s.client, &st.Status)
+	st.drained = clusters.DrainedNodes(ctx, s.Client, &st.Status)
 	st.markStale()
 	if st.withJobs {
 		st.jobs = fetchStatusJobs(ctx, s, &st.Status)
@@ -109,52 +99,50 @@ func (st *statusReport) markStale() {
 		switch {
 		case c.Status.Phase != wire.PhaseReady:
 		case st.unavailable(c.Status.Owner):
-			c.Status.Phase, c.Status.Reason = phaseUnknown, ownerAway
+			c.Status.Phase, c.Status.Reason = command.PhaseUnknown, command.OwnerAway
 		case st.Leader == "" || slices.ContainsFunc(st.Findings, fails):
-			c.Status.Phase, c.Status.Reason = phaseUnknown, "see below"
+			c.Status.Phase, c.Status.Reason = command.PhaseUnknown, "see below"
 		}
 	}
 	for i := range st.Storage {
 		switch p := &st.Storage[i].Status; {
 		case !st.unavailable(p.Owner):
 		case p.Phase == wire.PhaseReady:
-			p.Phase, p.Reason = phaseUnknown, ownerAway
+			p.Phase, p.Reason = command.PhaseUnknown, command.OwnerAway
 		default:
 			p.Ready = wire.StorageReplicas{} // the owner counted them before it went away
 		}
 	}
 }
 
-const noLeader = "NO LEADER: nothing can be changed just now"
-
-func printStatus(s *session, st *statusReport, term uint64, addr string, now time.Time) {
-	fmt.Fprintf(s.out, "FrameDB %s, %s driver, answered by %s at %s\n", st.Version, st.Driver, st.Node, addr)
+func printStatus(s *command.Session, st *statusReport, term uint64, addr string, now time.Time) {
+	fmt.Fprintf(s.Out, "FrameDB %s, %s driver, answered by %s at %s\n", st.Version, st.Driver, st.Node, addr)
 	leader := "leader " + string(st.Leader)
 	if st.Leader == "" {
-		leader = noLeader
+		leader = clusters.NoLeader
 	}
-	fmt.Fprintf(s.out, "up %s, %s, term %d, index %d\n\n", age(now.Sub(st.StartedAt)), leader, term, st.Index)
+	fmt.Fprintf(s.Out, "up %s, %s, term %d, index %d\n\n", command.Age(now.Sub(st.StartedAt)), leader, term, st.Index)
 	memberTable(s, st)
 	if len(st.Clusters) > 0 {
-		fmt.Fprintln(s.out)
-		clusterTable(s, worstFirst(st.Clusters, clusterUrgency))
+		fmt.Fprintln(s.Out)
+		clusters.ClusterTable(s, worstFirst(st.Clusters, clusterUrgency))
 		noteMore(s, len(st.Clusters), "framedb cluster list")
 		if len(st.SharedTags) > 0 {
-			fmt.Fprintf(s.out, "no <tag>.sock on %s, where several clusters are in use: programs connect by TCP or _<cluster>.sock\n", join(st.SharedTags))
+			fmt.Fprintf(s.Out, "no <tag>.sock on %s, where several clusters are in use: programs connect by TCP or _<cluster>.sock\n", command.Join(st.SharedTags))
 		}
 	}
 	if len(st.Storage) > 0 {
-		fmt.Fprintln(s.out)
-		storageTable(s, worstFirst(st.Storage, storageUrgency))
+		fmt.Fprintln(s.Out)
+		storage.StorageTable(s, worstFirst(st.Storage, storage.StorageUrgency))
 		noteMore(s, len(st.Storage), "framedb storage list")
 	}
 	printStatusJobs(s, st.jobs)
-	fmt.Fprintf(s.out, "\n%s, %s, %s, %s, %s\n", nodeCount(st.Members), plural(len(st.Clusters), "cluster"), plural(len(st.Storage), "persistent instance"), plural(st.Sources, "source"), plural(st.Mappings, "mapping"))
+	fmt.Fprintf(s.Out, "\n%s, %s, %s, %s, %s\n", nodeCount(st.Members), command.Plural(len(st.Clusters), "cluster"), command.Plural(len(st.Storage), "persistent instance"), command.Plural(st.Sources, "source"), command.Plural(st.Mappings, "mapping"))
 	printFindings(s, st, "NOTICES", st.listed(true))
 	if degraded := st.listed(false); len(degraded) > 0 {
 		printFindings(s, st, "DEGRADED", causesFirst(degraded))
 	} else {
-		fmt.Fprintln(s.out, "nothing is degraded")
+		fmt.Fprintln(s.Out, "nothing is degraded")
 	}
 }
 
@@ -171,43 +159,43 @@ func causesFirst(list []wire.Finding) []wire.Finding {
 	return append(agents, others...)
 }
 
-func printFindings(s *session, st *statusReport, heading string, list []wire.Finding) {
+func printFindings(s *command.Session, st *statusReport, heading string, list []wire.Finding) {
 	if len(list) > 0 {
-		fmt.Fprintln(s.out, heading)
+		fmt.Fprintln(s.Out, heading)
 	}
 
 	for _, kind := range findings.ByKind(list, &st.Status) {
 		for i, f := range kind {
 			if i == findingsOfAKind && !st.unfolded {
-				fmt.Fprintf(s.out, s.advice("  and %d more of this kind; see framedb status --all\n"), len(kind)-i)
+				fmt.Fprintf(s.Out, s.Advice("  and %d more of this kind; see framedb status --all\n"), len(kind)-i)
 				break
 			}
-			fmt.Fprintf(s.out, "  %s\n    → %s\n", f.What, findings.Advice(&f))
+			fmt.Fprintf(s.Out, "  %s\n    → %s\n", f.What, findings.Advice(&f))
 		}
 	}
 }
 
-func memberTable(s *session, st *statusReport) {
-	t := newTable(s.out, "NODE", "ADDRESS", "TAGS", "STATE", "RAFT", "OWNED", "VERSION")
+func memberTable(s *command.Session, st *statusReport) {
+	t := command.NewTable(s.Out, "NODE", "ADDRESS", "TAGS", "STATE", "RAFT", "OWNED", "VERSION")
 	for _, m := range worstFirst(st.Members, memberUrgency) {
-		state := drainState(m.Alive, m.Draining, st.drained[m.Name])
+		state := clusters.DrainState(m.Alive, m.Draining, st.drained[m.Name])
 		if m.Alive && st.unavailable(m.Name) {
 			state = "unavailable"
 		}
-		state += nodeMarks(m.Ephemeral, m.Cordoned, m.Deleted)
+		state += clusters.NodeMarks(m.Ephemeral, m.Cordoned, m.Deleted)
 		version := m.Version
 		if m.DataFormat > 0 {
 			version += fmt.Sprintf(" (data format %d)", m.DataFormat)
 		}
-		t.row(m.Name, m.Address, join(m.Tags), state, raftRole(m.Leader, m.Voter), m.Owned, version)
+		t.Row(m.Name, m.Address, command.Join(m.Tags), state, clusters.RaftRole(m.Leader, m.Voter), m.Owned, version)
 	}
-	t.flush()
+	t.Flush()
 	noteMore(s, len(st.Members), "framedb node list")
 }
 
-func noteMore(s *session, n int, command string) {
+func noteMore(s *command.Session, n int, command string) {
 	if more := n - statusRows; more > 0 {
-		fmt.Fprintf(s.out, "and %d more; see %s\n", more, s.advice(command))
+		fmt.Fprintf(s.Out, "and %d more; see %s\n", more, s.Advice(command))
 	}
 }
 
@@ -222,7 +210,7 @@ func nodeCount(members []wire.Member) string {
 			voters++
 		}
 	}
-	return fmt.Sprintf("%s (%d alive, %s)", plural(len(members), "node"), alive, plural(voters, "voter"))
+	return fmt.Sprintf("%s (%d alive, %s)", command.Plural(len(members), "node"), alive, command.Plural(voters, "voter"))
 }
 
 // worstFirst truncates the list to statusRows and keeps the most urgent rows.
@@ -236,7 +224,7 @@ func worstFirst[T any](all []T, urgency func(*T) int) []T {
 }
 
 func clusterUrgency(c *wire.Cluster) int {
-	return slices.Index([]wire.Phase{wire.PhaseReady, wire.PhaseRemoving, wire.PhaseCreating, phaseUnknown, wire.PhaseDegraded}, c.Status.Phase)
+	return slices.Index([]wire.Phase{wire.PhaseReady, wire.PhaseRemoving, wire.PhaseCreating, command.PhaseUnknown, wire.PhaseDegraded}, c.Status.Phase)
 }
 
 func memberUrgency(m *wire.Member) int {
@@ -245,24 +233,8 @@ func memberUrgency(m *wire.Member) int {
 
 // memberRole returns a member's state if that is unusual, and its Raft role otherwise.
 func memberRole(m *wire.Member) string {
-	if state := nodeState(m.Alive, m.Draining); state != "alive" {
+	if state := clusters.NodeState(m.Alive, m.Draining); state != "alive" {
 		return state
 	}
-	return raftRole(m.Leader, m.Voter)
-}
-
-// readyMembers returns the number of ready members, or "?" if that is stale.
-func readyMembers(c *wire.Cluster) string {
-	if c.Status.Phase == phaseUnknown {
-		return "?"
-	}
-	return fmt.Sprint(c.Status.ReadyMembers)
-}
-
-func clusterTable(s *session, clusters []wire.Cluster) {
-	t := newTable(s.out, "CLUSTER", "NODE TAG", "PHASE", "MEMBERS", "MASTER", "OWNER", "REASON")
-	for _, c := range clusters {
-		t.row(c.Name, c.NodeTag, c.Status.Phase, fmt.Sprintf("%s/%d", readyMembers(&c), c.Replicas), c.Status.Master, c.Status.Owner, c.Status.Reason)
-	}
-	t.flush()
+	return clusters.RaftRole(m.Leader, m.Voter)
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/framedb/framedb/agent/cli/internal/command"
+	"github.com/framedb/framedb/agent/cli/internal/jobs"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/findings"
 )
@@ -25,32 +27,32 @@ type statusJobs struct {
 }
 
 // fetchStatusJobs returns no error, because `status` is needed most when something is broken, and its findings name that.
-func fetchStatusJobs(ctx context.Context, s *session, st *wire.Status) statusJobs {
+func fetchStatusJobs(ctx context.Context, s *command.Session, st *wire.Status) statusJobs {
 	isServingBucket := func(p wire.PersistentInstance) bool { return p.Bodies != nil && findings.Answers(&p) }
 	if !slices.ContainsFunc(st.Storage, isServingBucket) {
 		return statusJobs{}
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.jobsWait, statusJobsWait))
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.JobsWait, statusJobsWait))
 	defer cancel()
 
-	all, err := s.client.Jobs(ctx, "")
+	all, err := s.Client.Jobs(ctx, "")
 	areLate := err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded)
 	return statusJobs{list: all.Jobs, unreachable: all.Unreachable, areLate: areLate}
 }
 
-func printStatusJobs(s *session, counted statusJobs) {
+func printStatusJobs(s *command.Session, counted statusJobs) {
 	switch {
 	case counted.areLate:
-		fmt.Fprintln(s.out, s.advice("\nthe jobs take longer to count; see framedb job list"))
+		fmt.Fprintln(s.Out, s.Advice("\nthe jobs take longer to count; see framedb job list"))
 	case len(counted.list) > 0:
-		fmt.Fprintln(s.out)
-		jobTable(s, worstFirst(counted.list, jobUrgency)...)
+		fmt.Fprintln(s.Out)
+		jobs.JobTable(s, worstFirst(counted.list, jobUrgency)...)
 		noteMore(s, len(counted.list), "framedb job list")
 	}
 
 	if len(counted.unreachable) > 0 {
-		fmt.Fprintf(s.out, s.advice("\nthe jobs of %s cannot be counted; see framedb job list %s\n"), join(counted.unreachable), counted.unreachable[0])
+		fmt.Fprintf(s.Out, s.Advice("\nthe jobs of %s cannot be counted; see framedb job list %s\n"), command.Join(counted.unreachable), counted.unreachable[0])
 	}
 }
 

@@ -7,20 +7,21 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/framedb/framedb/agent/cli/internal/clitest"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
-func newFakeAPIWithBucket(t *testing.T) *fakeAPI {
-	bucket := stored("corpus", wire.PhaseReady)
+func newFakeAPIWithBucket(t *testing.T) *clitest.API {
+	bucket := clitest.Stored("corpus", wire.PhaseReady)
 	bucket.Bodies = &wire.Bodies{Node: "node1"}
-	st := status()
+	st := clitest.Status()
 	st.Storage = append(st.Storage, bucket)
 
 	f := newFakeAPI(t)
-	f.answer("GET /v1/status", st)
-	f.answer("GET /v1/findings", []wire.Finding{})
+	f.Answer("GET /v1/status", st)
+	f.Answer("GET /v1/findings", []wire.Finding{})
 	return f
 }
 
@@ -33,9 +34,9 @@ func TestStatusShowsJobsAndThoseWithFailuresFirst(t *testing.T) {
 	all.Jobs[statusRows+4].Failed = 2
 
 	f := newFakeAPIWithBucket(t)
-	f.answer("GET /v1/jobs", all)
+	f.Answer("GET /v1/jobs", all)
 
-	got := cliFixture{api: f, jobsWait: polltest.Timeout}.run(t, "status").stdout
+	got := clitest.Fixture{API: f, JobsWait: polltest.Timeout}.Run(t, "status").Stdout
 	want := regexp.MustCompile(`STATE\ncorpus +job24 .* finished with failures\ncorpus +job0 .* finished\n(?s:.*)and 5 more; see framedb job list`)
 	if !want.MatchString(got) {
 		t.Errorf("got\n%s\nwant a match for %s", got, want)
@@ -48,9 +49,9 @@ func TestStatusCountsTheRowsOfAJob(t *testing.T) {
 	job.Parts = wire.JobParts{Unit: "rows", Done: 120, Left: 378, Failed: 2, Estimated: true, LeftMS: 30_000}
 
 	f := newFakeAPIWithBucket(t)
-	f.answer("GET /v1/jobs", wire.Jobs{Jobs: []wire.Job{job}})
+	f.Answer("GET /v1/jobs", wire.Jobs{Jobs: []wire.Job{job}})
 
-	got := cliFixture{api: f, jobsWait: polltest.Timeout}.run(t, "status").stdout
+	got := clitest.Fixture{API: f, JobsWait: polltest.Timeout}.Run(t, "status").Stdout
 	if want := "running; 120 of about 500 rows, 2 failed, 30s left"; !strings.Contains(got, want) {
 		t.Errorf("got\n%s\nwant %q", got, want)
 	}
@@ -59,10 +60,10 @@ func TestStatusCountsTheRowsOfAJob(t *testing.T) {
 func TestStatusCountsNoJobsForAMonitor(t *testing.T) {
 	t.Parallel()
 	f := newFakeAPIWithBucket(t)
-	cliFixture{api: f}.run(t, "status", "--check")
-	cliFixture{api: f}.run(t, "status", "-o", "json")
+	clitest.Fixture{API: f}.Run(t, "status", "--check")
+	clitest.Fixture{API: f}.Run(t, "status", "-o", "json")
 
-	if calls := f.callsWith("GET /v1/jobs"); len(calls) > 0 {
+	if calls := f.CallsWith("GET /v1/jobs"); len(calls) > 0 {
 		t.Errorf("got the calls %q, want none", calls)
 	}
 }
@@ -71,9 +72,9 @@ func TestStatusDoesNotWaitForJobs(t *testing.T) {
 	tiertest.Slow(t)
 	t.Parallel()
 	f := newFakeAPIWithBucket(t)
-	f.on("GET /v1/jobs", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+	f.On("GET /v1/jobs", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 
-	got := cliFixture{api: f}.run(t, "status").stdout
+	got := clitest.Fixture{API: f}.Run(t, "status").Stdout
 	if !strings.Contains(got, "the jobs take longer to count") || !strings.Contains(got, "nothing is degraded") {
 		t.Errorf("got\n%s\nwant the whole screen, with a line on the jobs", got)
 	}
@@ -88,9 +89,9 @@ func TestStatusKeepsJobsThatNeedAttention(t *testing.T) {
 	} {
 		finished := make([]wire.Job, statusRows)
 		f := newFakeAPIWithBucket(t)
-		f.answer("GET /v1/jobs", wire.Jobs{Jobs: append(finished, job)})
+		f.Answer("GET /v1/jobs", wire.Jobs{Jobs: append(finished, job)})
 
-		got := cliFixture{api: f, jobsWait: polltest.Timeout}.run(t, "status").stdout
+		got := clitest.Fixture{API: f, JobsWait: polltest.Timeout}.Run(t, "status").Stdout
 		if !strings.Contains(got, want) {
 			t.Errorf("got\n%s\nwant a job with %q", got, want)
 		}
@@ -100,9 +101,9 @@ func TestStatusKeepsJobsThatNeedAttention(t *testing.T) {
 func TestStatusNamesBucketsWhoseJobsAreMissing(t *testing.T) {
 	t.Parallel()
 	f := newFakeAPIWithBucket(t)
-	f.answer("GET /v1/jobs", wire.Jobs{Unreachable: []wire.FrameDBID{"corpus"}})
+	f.Answer("GET /v1/jobs", wire.Jobs{Unreachable: []wire.FrameDBID{"corpus"}})
 
-	got := cliFixture{api: f, jobsWait: polltest.Timeout}.run(t, "status").stdout
+	got := clitest.Fixture{API: f, JobsWait: polltest.Timeout}.Run(t, "status").Stdout
 	if want := "the jobs of corpus cannot be counted; see framedb job list corpus"; !strings.Contains(got, want) {
 		t.Errorf("got\n%s\nwant %q", got, want)
 	}
@@ -110,17 +111,17 @@ func TestStatusNamesBucketsWhoseJobsAreMissing(t *testing.T) {
 
 func TestStatusShowsJobsOfADegradedBucketThatAnswers(t *testing.T) {
 	t.Parallel()
-	bucket := stored("corpus", wire.PhaseDegraded)
+	bucket := clitest.Stored("corpus", wire.PhaseDegraded)
 	bucket.Bodies = &wire.Bodies{Node: "node1"}
 	bucket.Status.Ready.TiDB = 1
-	st := status()
+	st := clitest.Status()
 	st.Storage = append(st.Storage, bucket)
 
 	f := newFakeAPIWithBucket(t)
-	f.answer("GET /v1/status", st)
-	f.answer("GET /v1/jobs", wire.Jobs{Jobs: []wire.Job{{Bucket: "corpus", Name: "words"}}})
+	f.Answer("GET /v1/status", st)
+	f.Answer("GET /v1/jobs", wire.Jobs{Jobs: []wire.Job{{Bucket: "corpus", Name: "words"}}})
 
-	got := cliFixture{api: f, jobsWait: polltest.Timeout}.run(t, "status").stdout
+	got := clitest.Fixture{API: f, JobsWait: polltest.Timeout}.Run(t, "status").Stdout
 	if !strings.Contains(got, "words") {
 		t.Errorf("got\n%s\nwant the job words", got)
 	}

@@ -46,6 +46,7 @@ func TestImportsPointDownwards(t *testing.T) {
 				t.Errorf("%s imports errgroup, in whose goroutines a panic ends the agent: use job.Group", file)
 			}
 			checkAPI(t, file, folder, path)
+			checkCommandLine(t, file, folder, path)
 		}
 	}
 }
@@ -73,6 +74,21 @@ func checkAPI(t *testing.T, file, folder, path string) {
 	}
 	if !slices.Contains(allowed, strings.TrimPrefix(path, module+"httpapi/internal/")) {
 		t.Errorf("%s imports %s, but of the API's packages %s imports only %v: areas do not know each other", file, path, from, allowed)
+	}
+}
+
+// checkCommandLine keeps the subjects of the command line apart, also in their tests.
+func checkCommandLine(t *testing.T, file, folder, path string) {
+	const parts = "agent/cli/internal"
+	to := strings.TrimPrefix(path, module)
+
+	switch {
+	case to == parts+"/clitest":
+		if !strings.HasSuffix(file, "_test.go") {
+			t.Errorf("%s imports %s, which is for tests", file, to)
+		}
+	case isBelow(folder, parts) && isBelow(to, "agent/cli") && to != folder && to != parts+"/command":
+		t.Errorf("%s imports %s, but subjects do not know each other: move what they share to %s/command", file, to, parts)
 	}
 }
 

@@ -99,6 +99,7 @@ var layers = []layer{
 		"they get the store as an interface"},
 	{"httpapi", slices.Concat(subjects, basicsAnd("client", agentParts, "raftstore/state")),
 		"it gets store and actors as interfaces"},
+	{"agent/cli/internal/clitest", []string{"agent/cli/internal/command", "client", "internal/testkit"}, "only tests import it"},
 	{"agent/cli",
 		basicsAnd("agent/demo", "client", "internal/storage/objectdir", "internal/storage/objecttar", "internal/video",
 			"internal/storage/objectstream", "internal/jobs/jobexec", "internal/jobs/jobwire", "internal/jobs/resultcsv",

@@ -1,0 +1,196 @@
+package cameras
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/framedb/framedb/agent/cli/internal/command"
+	"github.com/framedb/framedb/client/wire"
+)
+
+func ingestionCommand(a *command.App) *cobra.Command {
+	return command.Group("ingestion", "Configure how the frames of a source are ingested",
+		ingestionSet(a), ingestionUpdate(a))
+}
+
+// ingestionFlags are the flags of ingestion set and ingestion update.
+type ingestionFlags struct {
+	spec                wire.IngestionSpec
+	batchBytes, keep    command.ByteSize
+	linger, ttl, keepTo time.Duration
+	queue               wire.IngestQueue
+	directory           wire.IngestDirectory
+	video               cameraFlags
+}
+
+func ingestionSet(a *command.App) *cobra.Command {
+	var o ingestionFlags
+	var yes bool
+	cmd := &cobra.Command{
+		Use:   "set SOURCE",
+		Short: "Replace the ingestion settings of a source",
+		Long: `Replace all ingestion settings of a source. Omitted settings return to their defaults,
+which suit most sources. --keep-age, --keep-bytes and --keep-frames apply to frames in
+memory; use --ttl to expire frames in a persistent instance.
+
+The command prints each input and recording that it removes, and asks first on a terminal.
+To change only some settings, use ingestion update, camera update or recording start.
+
+With --directory, an agent ingests the pictures in each file of a directory after its
+writer has closed it. The file is then DELETED, unless --directory-done names a
+directory to move it to.
+
+With --camera, an agent decodes a network camera and reconnects whenever it fails.
+Responses show its URL as rtsp://host:port/...; give that form to keep the stored URL
+and login.`,
+		Example: "  framedb ingestion set gate --camera rtsp://192.0.2.7/main --camera-login-file login.txt --fps 5\n" +
+			"  framedb ingestion set camera-001 --target archive --ack durable\n" +
+			"  framedb ingestion set camera-001 --ttl 1m --keep-frames 1000\n" +
+			"  framedb ingestion set camera-001 --directory-node node1 --directory /in/camera-001 --directory-done /old/camera-001",
+		ValidArgsFunction: a.CompleteSources(nil),
+		RunE: a.Run(func(ctx context.Context, s *command.Session, args []string) error {
+			spec, err := o.toSpec(s.Cmd)
+			if err != nil {
+				return err
+			}
+			in, err := replaceIngestion(ctx, s, wire.SourceID(args[0]), spec, yes)
+			if err != nil {
+				return err
+			}
+			if in.Camera != nil {
+				s.Note("an agent is connecting to the camera: see framedb ingest status %s", in.Source)
+			}
+			return printIngestion(ctx, s, &in)
+		}),
+	}
+	o.add(a, cmd)
+	o.video.add(cmd, &o.spec)
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	command.Must(cmd.RegisterFlagCompletionFunc("record", a.CompleteStorage(-1)))
+	return cmd
+}
+
+// printIngestion prints changed settings, with their warnings.
+func printIngestion(ctx context.Context, s *command.Session, in *wire.Ingestion) error {
+	if d := in.Directory; d != nil && d.Done == "" {
+		s.Note("files in %s are deleted when their frames are stored: give --directory-done DIR to keep them", d.Path)
+	}
+	noteRecording(ctx, s, in)
+	return s.Print(in, func() { ingestionTable(s, []wire.Ingestion{*in}) })
+}
+
+// add adds the flags that are not about a camera or a recording.
+func (fl *ingestionFlags) add(a *command.App, cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringVar((*string)(&fl.spec.Target), "target", "", "the persistent instance that stores the frames (default: the source's cluster)")
+	f.StringSliceVar(&fl.spec.Sizes, "sizes", nil, "the sizes to store, such as 1920x1080,608x608 (default: from the mapping's metadata)")
+	f.IntVar(&fl.spec.RefCount, "ref-count", 0, "reference count of each frame (default: from the mapping's metadata)")
+	f.StringVar((*string)(&fl.spec.Ack), "ack", "", "what an acknowledgement means: received, master, replicated:N or durable (default master)")
+	f.IntVar(&fl.spec.BatchFrames, "batch-frames", 0, "write a batch when it has this many frames")
+	f.Var(&fl.batchBytes, "batch-bytes", "write a batch when it has this many bytes")
+	f.DurationVar(&fl.linger, "linger", 0, "write a batch when it has waited this long")
+	f.DurationVar(&fl.ttl, "ttl", 0, "time until a frame expires, regardless of its reference count (default: never)")
+	f.DurationVar(&fl.keepTo, "keep-age", 0, "delete older frames from memory, regardless of their reference counts")
+	f.Var(&fl.keep, "keep-bytes", "delete the oldest frames from memory above this total size")
+	f.Int64Var(&fl.spec.Retention.Frames, "keep-frames", 0, "delete the oldest frames from memory above this number")
+	f.StringVar((*string)(&fl.queue.Cluster), "queue-cluster", "", "ingest from a Redis queue in this cluster, one picture per element")
+	f.StringVar(&fl.queue.Key, "queue-key", "", "the key of the queue, to which producers LPUSH, or XADD the field frame")
+	f.StringVar((*string)(&fl.queue.Kind), "queue-kind", string(wire.QueueList), "list or stream")
+	f.StringVar(&fl.queue.Group, "queue-group", "", "the consumer group of a stream (default framedb)")
+	f.StringVar(&fl.directory.Path, "directory", "", "ingest the files of this directory, and delete them unless --directory-done is given")
+	f.StringVar((*string)(&fl.directory.Node), "directory-node", "", "the node that has the directory")
+	f.StringVar(&fl.directory.Pattern, "directory-pattern", "", "only files that match this pattern, such as *.jpg; case is ignored (default *)")
+	f.BoolVar(&fl.directory.Subfolders, "directory-subfolders", false, "include subdirectories")
+	f.StringVar(&fl.directory.Done, "directory-done", "", "move files here after their frames are stored (default: delete them)")
+	command.Must(cmd.RegisterFlagCompletionFunc("target", a.CompleteStorage(-1)))
+	command.Must(cmd.RegisterFlagCompletionFunc("queue-cluster", a.CompleteClusters(-1)))
+}
+
+// toSpec converts the flags into a spec.
+func (fl *ingestionFlags) toSpec(cmd *cobra.Command) (wire.IngestionSpec, error) {
+	spec := fl.spec
+	spec.BatchBytes, spec.Retention.Bytes = int64(fl.batchBytes), int64(fl.keep)
+	spec.Linger, spec.TTL, spec.Retention.Age = fl.linger.Milliseconds(), fl.ttl.Milliseconds(), fl.keepTo.Milliseconds()
+	given := cmd.Flags().Changed
+	if given("queue-cluster") || given("queue-key") || given("queue-group") {
+		if fl.queue.Cluster == "" || fl.queue.Key == "" {
+			return spec, command.Usagef(cmd, "give --queue-cluster and --queue-key, or neither")
+		}
+		spec.Queue = &fl.queue
+	}
+	if given("directory") || given("directory-node") || given("directory-pattern") || given("directory-done") || given("directory-subfolders") {
+		if fl.directory.Node == "" || fl.directory.Path == "" {
+			return spec, command.Usagef(cmd, "give --directory and --directory-node, or neither")
+		}
+		spec.Directory = &fl.directory
+	}
+	if err := command.CheckSizes(cmd, "sizes", spec.Sizes); err != nil {
+		return spec, err
+	}
+	err := fl.video.apply(cmd, &spec)
+	return spec, err
+}
+
+// inFlag rewrites an error about a field of wire.IngestionSpec to name the flag.
+func inFlag(err error) error {
+	return command.WithFlagName(err, map[string]string{
+		"target": "--target", "sizes": "--sizes", "ref_count": "--ref-count", "ack": "--ack",
+		"batch_frames": "--batch-frames", "batch_bytes": "--batch-bytes",
+		"linger_ms": "--linger (in ms)", "ttl_ms": "--ttl (in ms)",
+		"retention.age_ms": "--keep-age (in ms)", "retention.bytes": "--keep-bytes", "retention.frames": "--keep-frames",
+		"queue.cluster": "--queue-cluster", "queue.key": "--queue-key", "queue.kind": "--queue-kind", "queue.group": "--queue-group",
+		"directory.path": "--directory", "directory.node": "--directory-node",
+		"directory.pattern": "--directory-pattern", "directory.done": "--directory-done", "directory.subfolders": "--directory-subfolders",
+		"camera": "--camera", "camera.url": "--camera", "camera.login": "--camera-login-file", "camera.node": "--camera-node", "fps": "--fps", "pixels": "--pixels",
+		"camera.ca": "--camera-ca-file", "keyframes": "--keyframes", "rotate": "--rotate", "fit": "--fit", "on_demand": "--on-demand", "record.only": "--record-only",
+		"record": "--record", "record.instance": "--record", "record.keep_ms": "--record-keep (in ms)", "record.url": "--record-url", "record.offset_ms": "--record-offset (in ms)",
+	})
+}
+
+func printReset(s *command.Session, in *wire.Ingestion) {
+	noteRemoved(s, in.Source, removedBy(&in.IngestionSpec, &wire.IngestionSpec{}))
+	fmt.Fprintf(s.Out, "%s uses the default ingestion settings\n", in.Source)
+}
+
+func ingestionTable(s *command.Session, all []wire.Ingestion) {
+	t := command.NewTable(s.Out, "SOURCE", "TARGET", "SIZES", "ACK", "REF COUNT", "TTL", "KEEP", "BATCH", "FROM")
+	for i := range all {
+		in := &all[i]
+		t.Row(in.Source, in.Target, command.Join(in.Sizes), in.Ack, command.IfSet(in.RefCount, in.RefCount), command.IfSet(in.TTL, command.Millis(in.TTL)), keepCell(&in.Retention), batchCell(&in.IngestionSpec), fromCell(&in.IngestionSpec))
+	}
+	t.Flush()
+}
+
+func keepCell(r *wire.Retention) string {
+	return command.JoinSet(", ", command.IfSet(r.Age, command.Millis(r.Age)), command.IfSet(r.Bytes, command.FormatBytes(r.Bytes)), command.IfSet(r.Frames, command.Plural(int(r.Frames), "frame")))
+}
+
+func batchCell(s *wire.IngestionSpec) string {
+	return command.JoinSet(", ", command.IfSet(s.BatchFrames, command.Plural(s.BatchFrames, "frame")), command.IfSet(s.BatchBytes, command.FormatBytes(s.BatchBytes)), command.IfSet(s.Linger, command.Millis(s.Linger)))
+}
+
+// fromCell describes the inputs from which agents fetch frames.
+func fromCell(spec *wire.IngestionSpec) string {
+	var parts []string
+	if q := spec.Queue; q != nil {
+		parts = append(parts, fmt.Sprintf("%s %s in %s", q.Kind, q.Key, q.Cluster))
+	}
+	if d := spec.Directory; d != nil {
+		afterwards := "then deleted"
+		if d.Done != "" {
+			afterwards = "then moved to " + d.Done
+		}
+		parts = append(parts, fmt.Sprintf("%s on %s (%s)", d.Path, d.Node, afterwards))
+	}
+	if spec.Camera != nil {
+		parts = append(parts, cameraCell(spec))
+	}
+	if spec.Record != nil {
+		parts = append(parts, recordCell(spec.Record))
+	}
+	return strings.Join(parts, ", ")
+}

@@ -1,0 +1,112 @@
+package storage
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/framedb/framedb/agent/cli/internal/command"
+	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/wire"
+)
+
+func bucketCommand(a *command.App) *cobra.Command {
+	return command.Group("bucket", "Link existing files, and create, check and remove buckets, which keep objects",
+		bucketLink(a), bucketScan(a), bucketUnlink(a), bucketCreate(a), bucketUpdate(a), bucketAdopt(a), bucketCheck(a), bucketRepair(a))
+}
+
+func listBuckets(ctx context.Context, s *command.Session, _ []string) error {
+	buckets, err := s.Client.Buckets(ctx)
+	if err := s.Result(command.NotNil(buckets), err, func() { bucketTable(s, buckets) }); err != nil {
+		return err
+	}
+
+	others, err := otherInstances(ctx, s.Client)
+	if len(others) > 0 {
+		s.Note("S3 and the object commands also serve %s; see framedb storage list and framedb cluster list", someNames(others))
+	}
+	return err
+}
+
+// otherInstances returns the names of the clusters, and of the persistent instances that are no buckets.
+func otherInstances(ctx context.Context, c *client.Client) ([]string, error) {
+	stored, err := c.PersistentInstances(ctx)
+	if err != nil {
+		return nil, err
+	}
+	stored = slices.DeleteFunc(stored, func(p wire.PersistentInstance) bool { return p.Bodies != nil })
+
+	clusters, err := command.ClusterNames(ctx, c, "")
+	return append(command.NamesOf(stored, func(p wire.PersistentInstance) wire.FrameDBID { return p.ID }), clusters...), err
+}
+
+// someNames lists the first few names, and counts the rest.
+func someNames(names []string) string {
+	const shown = 5
+	if len(names) <= shown {
+		return command.JoinSet(", ", names...)
+	}
+	return fmt.Sprintf("%s and %d more", command.JoinSet(", ", names[:shown]...), len(names)-shown)
+}
+
+func bucketTable(s *command.Session, all []wire.Bucket) {
+	t := command.NewTable(s.Out, "BUCKET", "BYTES", "SIZE", "WHERE", "COPIES", "STATE")
+	for i := range all {
+		b := &all[i]
+
+		bytes := ""
+		if b.Bytes != nil {
+			bytes = command.FormatBytes(*b.Bytes)
+		}
+		copies := "unknown"
+		if b.Copies > 0 {
+			copies = fmt.Sprint(b.Copies)
+		}
+
+		t.Row(b.ID, bytes, b.Bodies.Size, placeOfBodies(b.Bodies), copies, s.Advice(bucketState(b)))
+	}
+	t.Flush()
+	linkTable(s, all)
+}
+
+func placeOfBodies(b *wire.Bodies) string {
+	if b.Store != "" {
+		return "in store " + b.Store
+	}
+	return "on node " + string(b.Node)
+}
+
+// bucketState does not call a bucket ready that did not answer. Its owner may have died without a report.
+func bucketState(b *wire.Bucket) string {
+	if b.Status.Phase == wire.PhaseReady && b.Unreachable != "" {
+		return "unreachable: " + b.Unreachable
+	}
+	return command.JoinSet(": ", string(b.Status.Phase), b.Status.Reason)
+}
+
+// copiesNote says what has only one copy in a new bucket or set. It returns "" if nothing has.
+func copiesNote(b *wire.Bucket) string {
+	switch {
+	case b.Copies != 1:
+		return ""
+	case b.Bodies.Store != "":
+		return fmt.Sprintf("the store keeps the large objects of %s, but the names and the small objects have one copy; "+
+			"for more, use --external with a replicated database", b.ID)
+	case b.Bodies.Set != "":
+		return fmt.Sprintf("each bucket of %s keeps one copy of its objects, on its node", b.Bodies.Set)
+	}
+	return fmt.Sprintf("%s keeps one copy of its objects, on node %s", b.ID, b.Bodies.Node)
+}
+
+// linkNames returns the links as BUCKET/FOLDER/.
+func linkNames(ctx context.Context, c *client.Client, _ string) (names []string, _ error) {
+	all, err := c.PersistentInstances(ctx)
+	for _, p := range all {
+		for _, link := range p.Links {
+			names = append(names, string(p.ID)+"/"+link.Folder)
+		}
+	}
+	return names, err
+}

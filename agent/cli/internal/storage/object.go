@@ -1,0 +1,162 @@
+package storage
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/framedb/framedb/agent/cli/internal/command"
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/internal/storage/objectdir"
+)
+
+func objectCommand(a *command.App) *cobra.Command {
+	cmd := command.Group("object", "Put, get, list, copy and delete the objects of a bucket",
+		objectPutCommand(a), objectGet(a), objectStat(a), objectList(a), objectRemove(a), objectCopy(a))
+	cmd.Long = `Put, get, list, copy and delete the objects of a bucket.
+
+An object is named BUCKET/KEY. The key is used literally and may contain slashes. A key
+that ends with a slash, or is empty, stands for all objects with that prefix, like a
+directory. To use your files without a copy, see framedb bucket link.
+
+In place of BUCKET you can name any other instance: one of storage create, a cluster, or
+a member of a cluster. A prefix does not stand for the frames there, unless you give
+--frames. A command on a node goes to such an instance directly, while a bucket's objects
+always go through the agent.`
+	return cmd
+}
+
+// oneObject parses the name of a single object.
+func oneObject(s *command.Session, arg string) (objectdir.Name, error) {
+	n, err := objectdir.Parse(arg)
+	if err == nil {
+		err = objects.Key(n.Key).Validate()
+	}
+	return n, command.Usage(s.Cmd, err)
+}
+
+func objectStat(a *command.App) *cobra.Command {
+	return &cobra.Command{
+		Use:               "stat BUCKET/KEY",
+		Short:             "Show an object's metadata",
+		ValidArgsFunction: completeObjects(a, 1, nil),
+		RunE: a.Run(func(ctx context.Context, s *command.Session, args []string) error {
+			n, err := oneObject(s, args[0])
+			if err != nil {
+				return err
+			}
+			at, err := s.OpenObjects(ctx, n.ID)
+			if err != nil {
+				return err
+			}
+			info, err := at.Stat(ctx, objects.Key(n.Key))
+			return s.Result(info, err, func() { objectDetails(s, info) })
+		}),
+	}
+}
+
+func objectDetails(s *command.Session, info objects.Info) {
+	t := command.NewTable(s.Out)
+	t.Row("key", info.Key)
+	t.Row("size", fmt.Sprintf("%s (%d bytes)", command.FormatBytes(info.Size), info.Size))
+	if info.Linked {
+		t.Row("stamp", info.Sum)
+	} else {
+		t.Row("checksum", info.Sum)
+	}
+	t.Row("content type", info.ContentType)
+	for _, name := range slices.Sorted(maps.Keys(info.User)) {
+		t.Row("meta "+name, info.User[name])
+	}
+	t.Row("created", formatTime(info.Created))
+	t.Row("modified", formatTime(info.Modified))
+	t.Row("expires", formatTime(info.Expires))
+	if info.Foreign {
+		t.Row("note", "another program wrote it; the checksum was computed just now")
+	}
+	if info.Linked {
+		t.Row("note", "it is a linked file, which FrameDB only reads; the stamp changes with its size or time")
+	}
+	t.Flush()
+}
+
+// formatTime formats t, or returns "" for the zero time.
+func formatTime(t time.Time) string {
+	if t.IsZero() {
+		return ""
+	}
+	return t.UTC().Format(time.RFC3339)
+}
+
+func objectList(a *command.App) *cobra.Command {
+	var limit int
+	cmd := &cobra.Command{
+		Use:               "ls BUCKET[/PREFIX]",
+		Aliases:           []string{"list"},
+		Short:             "List objects whose keys begin with a prefix",
+		Example:           "  framedb object ls corpus/crops/\n  framedb object ls corpus -o json",
+		ValidArgsFunction: completeObjects(a, 1, nil),
+		RunE: a.Run(func(ctx context.Context, s *command.Session, args []string) error {
+			n, err := objectdir.Parse(args[0])
+			if err != nil {
+				return command.Usage(s.Cmd, err)
+			}
+			at, err := s.OpenObjects(ctx, n.ID)
+			if err != nil {
+				return err
+			}
+			list, more, err := listBelow(ctx, s, at, n.Key, max(limit, 1))
+			if err != nil {
+				return err
+			}
+			if more {
+				s.Note("the list is truncated: raise --limit")
+			}
+			return s.Print(command.NotNil(list), func() { objectTable(s, list) })
+		}),
+	}
+	addFramesFlag(cmd)
+	cmd.Flags().IntVar(&limit, "limit", 1000, "maximum number of objects")
+	return cmd
+}
+
+func objectTable(s *command.Session, list []objects.Info) {
+	t := command.NewTable(s.Out, "KEY", "SIZE", "MODIFIED", "EXPIRES", "TYPE")
+	for _, o := range list {
+		if o.Damaged {
+			t.Row(o.Key, "damaged", "", "", "")
+			continue
+		}
+
+		kind := o.ContentType
+		if o.Linked {
+			kind = command.JoinSet(", ", kind, "linked")
+		}
+		t.Row(o.Key, command.FormatBytes(o.Size), formatTime(o.Modified), formatTime(o.Expires), kind)
+	}
+	t.Flush()
+}
+
+func addFramesFlag(cmd *cobra.Command) {
+	cmd.Flags().Bool("frames", false, "treat the frames below a prefix as objects")
+}
+
+// listBelow is like objectdir.List, but omits frames unless the command has --frames.
+func listBelow(ctx context.Context, s *command.Session, at command.ObjectStore, prefix string, limit int) (list []objects.Info, more bool, err error) {
+	withFrames, _ := s.Cmd.Flags().GetBool("frames")
+	return objectdir.List(ctx, at.Store, prefix, limit, func(o objects.Info) bool { return o.IsFrame() && !withFrames })
+}
+
+// storedBelow returns the objects with a prefix by their keys.
+func storedBelow(ctx context.Context, at command.ObjectStore, prefix string) (map[objects.Key]objects.Info, error) {
+	list, _, err := objectdir.List(ctx, at.Store, prefix, -1, objects.Info.IsFrame)
+	stored := make(map[objects.Key]objects.Info, len(list))
+	for _, o := range list {
+		stored[o.Key] = o
+	}
+	return stored, err
+}

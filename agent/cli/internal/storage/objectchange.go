@@ -1,0 +1,261 @@
+package storage
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/framedb/framedb/agent/cli/internal/command"
+	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/objectdir"
+)
+
+func objectRemove(a *command.App) *cobra.Command {
+	var recursive bool
+	var parallel int
+	cmd := &cobra.Command{
+		Use:               "rm BUCKET/KEY...",
+		Aliases:           []string{"remove"},
+		Short:             "Delete objects",
+		Long:              "Delete objects. With -r a KEY that ends with a slash, or is empty, deletes all\nobjects below it. Only -r asks for confirmation." + command.ConfirmHelp,
+		Example:           "  framedb object rm corpus/crops/7.png\n  framedb object rm -r corpus/crops/",
+		ValidArgsFunction: completeObjects(a, -1, nil),
+		RunE: a.Run(func(ctx context.Context, s *command.Session, args []string) error {
+			if err := checkParallel(s, parallel); err != nil {
+				return err
+			}
+			return removeObjects(ctx, s, args, recursive, parallel)
+		}),
+	}
+	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "all objects below a key that ends with a slash")
+	addFramesFlag(cmd)
+	addParallelFlag(cmd, &parallel)
+	return cmd
+}
+
+// deletion is an object that is to be deleted.
+type deletion struct {
+	store  command.ObjectStore
+	key    objects.Key
+	listed bool // found by a listing, so it may be gone already
+}
+
+func removeObjects(ctx context.Context, s *command.Session, args []string, recursive bool, parallel int) error {
+	var all []deletion
+	stores := map[wire.FrameDBID]command.ObjectStore{}
+	for _, arg := range args {
+		n, err := objectdir.Parse(arg)
+		if err == nil && !n.IsDirectory() {
+			err = objects.Key(n.Key).Validate()
+		}
+		if err == nil && n.IsDirectory() && !recursive {
+			err = fmt.Errorf("%s is a prefix: give -r to delete its objects", n)
+		}
+		if err != nil {
+			return command.Usage(s.Cmd, err)
+		}
+		at, open := stores[n.ID]
+		if !open {
+			if at, err = s.OpenObjects(ctx, n.ID); err != nil {
+				return err
+			}
+			stores[n.ID] = at
+		}
+		if !n.IsDirectory() {
+			all = append(all, deletion{at, objects.Key(n.Key), false})
+			continue
+		}
+		list, _, err := listBelow(ctx, s, at, n.Key, -1)
+		if err != nil {
+			return err
+		}
+		for _, o := range list {
+			if o.Linked {
+				return wire.Errorf(wire.CodeForbidden, "nothing was deleted: %q is a linked file, which FrameDB only reads: "+
+					"give a folder without links, or first remove the link with framedb bucket unlink", string(n.ID)+"/"+string(o.Key))
+			}
+			all = append(all, deletion{at, o.Key, true})
+		}
+	}
+	if recursive && len(all) > 0 {
+		if err := s.Confirm(ctx, fmt.Sprintf("Delete %s?", command.Plural(len(all), "object"))); err != nil {
+			return err
+		}
+	}
+	return deleteAll(ctx, s, all, parallel)
+}
+
+func deleteAll(ctx context.Context, s *command.Session, all []deletion, parallel int) error {
+	t := newTransfer(s, "deleting", "deleted", len(all), -1)
+	eachObject(ctx, t, parallel, all, func(ctx context.Context, v deletion) {
+		err := v.store.Delete(ctx, v.key, objects.Condition{})
+		if v.listed && errors.Is(err, wire.ErrNotFound) {
+			err = nil
+		}
+		t.end(TransferResult{Object: string(v.store.ID) + "/" + string(v.key)}, err)
+	})
+	return t.finish(ctx)
+}
+
+func objectCopy(a *command.App) *cobra.Command {
+	var ifAbsent bool
+	var parallel int
+	cmd := &cobra.Command{
+		Use:   "cp FROM-BUCKET/KEY TO-BUCKET/KEY",
+		Short: "Copy objects within a bucket or to another one",
+		Long: `Copy an object, or with a key that ends with a slash all objects below it, within
+an instance or to any other. Metadata and what is left of the time to live are
+copied, too. In a directory, an object that already exists with the same bytes is
+skipped, so an interrupted copy can be repeated. One with other bytes is replaced
+and counted, unless --if-absent is given. A linked file becomes an ordinary object.
+It has no checksum to compare, so it is never skipped.`,
+		Example:           "  framedb object cp corpus/crops/7.png corpus/best.png\n  framedb object cp corpus/ archive/2026/",
+		ValidArgsFunction: completeObjects(a, 2, nil),
+		RunE: a.Run(func(ctx context.Context, s *command.Session, args []string) error {
+			if err := checkParallel(s, parallel); err != nil {
+				return err
+			}
+			return copyObjects(ctx, s, args[0], args[1], objects.Condition{IfAbsent: ifAbsent}, parallel)
+		}),
+	}
+	cmd.Flags().BoolVar(&ifAbsent, "if-absent", false, "fail if the object exists")
+	addFramesFlag(cmd)
+	addParallelFlag(cmd, &parallel)
+	return cmd
+}
+
+func copyObjects(ctx context.Context, s *command.Session, from, to string, cond objects.Condition, parallel int) error {
+	src, err := objectdir.Parse(from)
+	if err != nil {
+		return command.Usage(s.Cmd, err)
+	}
+	dst, err := objectdir.Parse(to)
+	if err != nil {
+		return command.Usage(s.Cmd, err)
+	}
+	many := src.IsDirectory()
+	switch {
+	case many && !dst.IsDirectory():
+		return command.Usagef(s.Cmd, "%s stands for many objects: end %s with a slash", src, dst)
+	case many && src.ID == dst.ID && strings.HasPrefix(dst.Key, src.Key):
+		return command.Usagef(s.Cmd, "%s is below %s: copy to somewhere else", dst, src)
+	case !many && dst.IsDirectory():
+		dst.Key += src.Base()
+	}
+	if !many {
+		if err := cmp.Or(objects.Key(src.Key).Validate(), objects.Key(dst.Key).Validate()); err != nil {
+			return command.Usage(s.Cmd, err)
+		}
+	}
+	in, err := s.OpenObjects(ctx, src.ID)
+	if err != nil {
+		return err
+	}
+	out, err := s.OpenObjects(ctx, dst.ID)
+	if err != nil {
+		return err
+	}
+	var list []objects.Info
+	var stored map[objects.Key]objects.Info
+	if many {
+		if list, _, err = listBelow(ctx, s, in, src.Key, -1); err == nil {
+			stored, err = storedBelow(ctx, out, dst.Key)
+		}
+		// The top of an instance has no object that stands for it.
+		list = slices.DeleteFunc(list, func(o objects.Info) bool { return dst.Key == "" && string(o.Key) == src.Key && objectdir.IsFolder(o) })
+	} else {
+		list = make([]objects.Info, 1)
+		list[0], err = in.Stat(ctx, objects.Key(src.Key))
+	}
+	if err != nil {
+		return err
+	}
+	t := newTransfer(s, "copying", "copied", len(list), totalSize(list))
+	t.noteStored(dst.ID, stored)
+	eachObject(ctx, t, parallel, list, func(ctx context.Context, o objects.Info) {
+		key := objects.Key(dst.Key + strings.TrimPrefix(string(o.Key), src.Key))
+		m := TransferResult{Object: string(dst.ID) + "/" + string(key), From: string(src.ID) + "/" + string(o.Key)}
+		if existing := stored[key]; objectdir.HasSum(o) && !existing.Damaged && existing.Sum == o.Sum && existing.Size == o.Size {
+			m.Size, m.Sum, m.Skipped = &o.Size, &o.Sum, true
+			t.count(o.Size)
+			t.end(m, nil)
+			return
+		}
+		info, err := copyObject(ctx, out, key, in, o.Key, cond, t)
+		m.Size, m.Sum = &info.Size, &info.Sum
+		t.end(m, err)
+	})
+	return t.finish(ctx)
+}
+
+func totalSize(list []objects.Info) (total int64) {
+	for _, o := range list {
+		total += o.Size
+	}
+	return total
+}
+
+// completeObjects completes the first n arguments with object names; see completeFrom. The shell
+// adds no space, because the key may continue.
+func completeObjects(a *command.App, n int, next command.Completion) command.Completion {
+	return func(cmd *cobra.Command, args []string, prefix string) ([]cobra.Completion, cobra.ShellCompDirective) {
+		names, directive := a.CompleteFrom(n, objectNames, next)(cmd, args, prefix)
+		if len(names) > 0 {
+			directive |= cobra.ShellCompDirectiveNoSpace
+		}
+		return names, directive
+	}
+}
+
+// objectNames returns FrameDB IDs or, after a slash, the keys of that instance up to the
+// next slash. It goes through the agent, which needs no password.
+func objectNames(ctx context.Context, c *client.Client, toComplete string) ([]string, error) {
+	s := &command.Session{Client: c}
+	defer s.Close()
+	n, err := objectdir.Parse(toComplete)
+	if !strings.Contains(toComplete, "/") {
+		ids, err := command.InstanceNames(ctx, c, "")
+		return command.NamesOf(ids, func(id string) string { return id + "/" }), err
+	}
+	if err != nil {
+		return nil, err
+	}
+	page, err := objects.New(s.RestObjects(n.ID)).List(ctx, objects.ListOptions{Prefix: n.Key, Limit: command.CompletionMax})
+	var names []string
+	seen := map[string]bool{}
+	for _, o := range page.Objects {
+		name := string(o.Key)
+		if i := strings.IndexByte(name[len(n.Key):], '/'); i >= 0 {
+			name = name[:len(n.Key)+i+1]
+		}
+		if !seen[name] {
+			seen[name] = true
+			names = append(names, string(n.ID)+"/"+name)
+		}
+	}
+	return names, err
+}
+
+// copyObject copies one object. If both stores go through the agent, the agent copies it.
+func copyObject(ctx context.Context, dst command.ObjectStore, to objects.Key, src command.ObjectStore, from objects.Key, cond objects.Condition, t *transfer) (objects.Info, error) {
+	var counted int64
+	var info objects.Info
+	var err error
+	if dst.REST != nil && src.REST != nil {
+		info, err = dst.REST.CopyFrom(ctx, to, src.ID, from, cond)
+	} else {
+		info, err = objects.Copy(ctx, dst.Store, to, src.Store, from, objects.CopyOptions{Condition: cond, Progress: func(n int) {
+			counted += int64(n)
+			t.count(int64(n))
+		}})
+	}
+	t.count(info.Size - counted) // a failed copy counts as 0 bytes
+	return info, err
+}

@@ -1,0 +1,123 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"html"
+	"net/url"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/framedb/framedb/agent/cli/internal/command"
+	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/personal"
+)
+
+func openCommand(a *command.App) *cobra.Command {
+	var noBrowser bool
+	cmd := &cobra.Command{
+		Use:   "open",
+		Short: "Print the address of the web UI, and open it",
+		Long: `Print the address of the web UI, and open it in a browser.
+
+It is the web UI of your personal agent, unless --addr, ` + client.EnvAddr + ` or ` + client.EnvSocket + `
+names another. The personal agent's address has a secret, and changes at each start.
+The browser is the program in BROWSER, or else xdg-open if there is a display.`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.NamedOrPersonal().Run(func(ctx context.Context, s *command.Session, _ []string) error {
+				return openPage(ctx, s, noBrowser)
+			})(cmd, args)
+		},
+	}
+
+	cmd.Flags().BoolVar(&noBrowser, "no-browser", false, "only print the address")
+	return cmd
+}
+
+func openPage(ctx context.Context, s *command.Session, noBrowser bool) error {
+	page, err := pageAddress(ctx, s)
+	if err != nil {
+		return err
+	}
+
+	forBrowser := page
+	if s.UsesPersonal() {
+		if page, forBrowser, err = addSecret(page); err != nil {
+			return err
+		}
+	}
+
+	if err := s.PrintLine(map[string]string{"url": page}, "%s", command.Printable(page)); err != nil || noBrowser {
+		return err
+	}
+	if err := startBrowser(forBrowser); err != nil {
+		s.Note("no browser was opened, because %v: open the address yourself", err)
+	} else if forBrowser != page {
+		s.Note("if your browser cannot read the file that it gets, as with Ubuntu's snaps, paste this address into it")
+	}
+	return nil
+}
+
+// pageAddress prefers the address in use, because a proxy or a tunnel may be the only way to the agent.
+func pageAddress(ctx context.Context, s *command.Session) (string, error) {
+	if first, _, _ := strings.Cut(s.ChosenAddr, ","); strings.HasPrefix(first, "http://") || strings.HasPrefix(first, "https://") {
+		return strings.TrimSuffix(first, "/") + "/", nil
+	}
+
+	status, err := s.Client.Status(ctx)
+	if err != nil {
+		return "", err
+	}
+
+	i := slices.IndexFunc(status.Members, func(m wire.Member) bool { return m.Name == status.Node })
+	if i < 0 {
+		return "", wire.Errorf(wire.CodeUnavailable, "the agent does not know its own address yet: try again")
+	}
+
+	page := url.URL{Scheme: "http", Host: status.Members[i].Address, Path: "/"}
+	if os.Getenv(client.EnvCACert) != "" && !s.UsesPersonal() {
+		page.Scheme = "https"
+	}
+	return page.String(), nil
+}
+
+// addSecret returns the personal agent's page with its token, and a private file that leads there. The
+// browser gets the file, because all users can read a command line.
+func addSecret(page string) (secretPage, file string, err error) {
+	home, err := personal.FindHome()
+	if err != nil {
+		return "", "", err
+	}
+	token, err := home.Token()
+	if err != nil {
+		return "", "", err
+	}
+
+	secretPage, file = page+"#token="+token, home.Join("open.html")
+	redirect := fmt.Sprintf(`<!doctype html><meta http-equiv="refresh" content="0;url=%[1]s"><a href="%[1]s">Open FrameDB</a>`,
+		html.EscapeString(secretPage))
+	return secretPage, file, os.WriteFile(file, []byte(redirect), 0o600)
+}
+
+// startBrowser does not wait, because a browser that was not running yet ends only with its last window.
+func startBrowser(target string) error {
+	browser := os.Getenv("BROWSER")
+	if browser == "" && os.Getenv("DISPLAY") == "" && os.Getenv("WAYLAND_DISPLAY") == "" {
+		return errors.New("there is no display")
+	}
+
+	cmd := exec.Command(cmp.Or(browser, "xdg-open"), target)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	return cmd.Process.Release()
+}
