@@ -3,6 +3,7 @@ package intake
 import (
 	"context"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -123,20 +124,25 @@ func (d *clusterDestination) RunBacklog(ctx context.Context, source wire.SourceI
 
 // IsNearlyEmpty tells ingestion whether a refused frame should wait for room.
 func (d *clusterDestination) IsNearlyEmpty(ctx context.Context, maxMemory int64) bool {
-	const emptyShare = 16 // a divisor of maxMemory
+	const (
+		emptyShare = 16 // a divisor of maxMemory
+		// Redis keeps a latency histogram for each command that it has run, and counts that as data.
+		histogramBytes = 24 << 10
+	)
 
 	rdb, err := d.cluster.Redis(ctx)
 	if err != nil {
 		return false
 	}
-	info := rdb.Info(ctx, "memory").Val() // empty after an error
+	info := rdb.Info(ctx, "memory", "latencystats").Val() // empty after an error
 	if redismaster.InfoField(info, "maxmemory") != strconv.FormatInt(maxMemory, 10) {
 		return false
 	}
 
 	// Redis subtracts an estimate of its overhead, so the unsigned number may wrap around.
 	data, err := strconv.ParseUint(redismaster.InfoField(info, "used_memory_dataset"), 10, 64)
-	return err == nil && int64(data) < maxMemory/emptyShare
+	histograms := int64(strings.Count(info, "latency_percentiles_usec_"))
+	return err == nil && int64(data)-histograms*histogramBytes < maxMemory/emptyShare
 }
 
 // Skip counts the frames of a camera that no consumer has waited for.
