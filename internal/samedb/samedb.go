@@ -3,24 +3,43 @@ package samedb
 
 import (
 	"cmp"
+	"net"
+	"net/netip"
 	"slices"
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Is reports whether both name one database. It knows a server only by the spelling of its addresses.
+// Is reports whether both name one database. It knows a server only by its addresses, and resolves no name.
 func Is(a, b *wire.ExternalStorage) bool {
 	if a == nil || b == nil || cmp.Or(a.Database, wire.DefaultDatabase) != cmp.Or(b.Database, wire.DefaultDatabase) {
 		return false
 	}
 
 	for _, address := range a.Addresses() {
-		if slices.ContainsFunc(b.Addresses(), func(other string) bool { return strings.EqualFold(address, other) }) {
+		if slices.ContainsFunc(b.Addresses(), func(other string) bool { return canonical(address) == canonical(other) }) {
 			return true
 		}
 	}
 	return false
+}
+
+// canonical returns one spelling for all spellings of an address.
+func canonical(address string) string {
+	host, port, err := net.SplitHostPort(strings.ToLower(address))
+	if err != nil {
+		return strings.ToLower(address)
+	}
+
+	host = strings.TrimSuffix(host, ".")
+	if ip, err := netip.ParseAddr(host); err == nil {
+		host = ip.Unmap().String()
+	}
+	if host == "127.0.0.1" || host == "::1" {
+		host = "localhost"
+	}
+	return net.JoinHostPort(host, strings.TrimLeft(port, "0"))
 }
 
 // ByDefault reports whether a request would begin to share the database of other without naming it.
