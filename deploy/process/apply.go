@@ -94,12 +94,9 @@ func (a *clusterApply) startAndEnd(ctx context.Context) error {
 		if a.claims = a.Driver.claims(ctx, a.runningSentinels()); len(a.claims) == 0 {
 			a.claims = a.followed(ctx)
 		}
-		choice, err := a.chooseMaster(ctx)
-		if err != nil {
+		if err := a.startChosen(ctx); err != nil {
 			return err
 		}
-		a.startSentinels(ctx, a.target())
-		a.startMembers(ctx, choice)
 	}
 	a.endSurplus(ctx)
 	if ctx.Err() != nil {

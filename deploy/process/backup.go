@@ -17,7 +17,8 @@ import (
 // startRepaired starts a server, and first cuts a torn end off its backup. Until then, the tear
 // itself records that the member should not be the master.
 func (a *clusterApply) startRepaired(ctx context.Context, st launch) error {
-	if st.kind == redisServer && a.spec.Backup {
+	hasBackup := st.kind == redisServer && a.spec.Backup
+	if hasBackup {
 		kept, err := appendonly.Repair(st.dir)
 		if err != nil {
 			return fmt.Errorf("cut the torn end of the backup in %s: %w", st.dir, err)
@@ -26,7 +27,12 @@ func (a *clusterApply) startRepaired(ctx context.Context, st launch) error {
 			a.log.Warn("cut the torn end of a member's backup", "cluster", a.c.name, "copy", kept)
 		}
 	}
-	return a.start(ctx, st.server, st.conf)
+
+	err := a.start(ctx, st.server, st.conf)
+	if err != nil && hasBackup && !appendonly.Inspect(st.dir).Changed.IsZero() {
+		return fmt.Errorf("%w; if its backup is damaged, move %s away, which gives up this member's copy", err, filepath.Join(st.dir, "appendonlydir"))
+	}
+	return err
 }
 
 // deleteUnusedBackups deletes the files of the members that have the data in memory, and have stopped

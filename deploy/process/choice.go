@@ -8,6 +8,29 @@ import (
 	"github.com/framedb/framedb/internal/replication/newest"
 )
 
+// startChosen starts the stopped members. A master's files may change between the choice and its start,
+// as when an operator moves them away. So the others follow it only after a further choice.
+func (a *clusterApply) startChosen(ctx context.Context) error {
+	for range len(a.c.members) + 1 {
+		choice, err := a.chooseMaster(ctx)
+		if err != nil {
+			return err
+		}
+		a.startSentinels(ctx, a.target())
+
+		if !choice.Promote || !a.spec.Backup {
+			a.startMembers(ctx, choice)
+			break
+		}
+
+		a.startAll(ctx, a.startable(choice)) // only the master
+		if !a.endpointRuns(choice.Claim.Master) {
+			break
+		}
+	}
+	return nil
+}
+
 // chooseMaster chooses the master of a cluster on one node, and prepares the servers for that choice.
 func (a *clusterApply) chooseMaster(ctx context.Context) (newest.Choice, error) {
 	seen := a.inspectAll(ctx)

@@ -76,7 +76,8 @@ func TestForcedMasterStaysWhenANewerCopyReturns(t *testing.T) {
 	s.emptyDisk(third)
 	via := s.startExcept(former)
 
-	via.AwaitStatus(6, "waits for "+string(orders.Member(former)), "--to "+string(orders.Member(second))+" --force")
+	via.AwaitStatus(6, "waits for "+string(orders.Member(former)), "--to "+string(orders.Member(second))+" --force", "Bring back the members")
+	via.AwaitOutput("cluster failover orders", 5, "--force")
 	via.Framedb("cluster failover orders --force", 2, "--to")
 	via.Framedb("cluster failover orders --force --wait 2m --to "+string(orders.Member(second)), 0, "given up")
 	via.AwaitStatus(6, "a forced failover or the removal of a node gave up")

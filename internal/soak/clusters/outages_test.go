@@ -26,6 +26,12 @@ func TestNewestCopyWinsInAClusterOfTheRelease(t *testing.T) {
 	runOutages(t, siteSize, release)
 }
 
+func TestNewestCopyWinsOnOneNodeOfTheRelease(t *testing.T) {
+	_, release := agenttest.Release(t)
+	t.Parallel()
+	runOutages(t, 1, release)
+}
+
 // outages is the model of stops. No step may lose a confirmed put, or report a loss.
 type outages struct {
 	*site

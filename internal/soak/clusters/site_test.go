@@ -32,6 +32,7 @@ type site struct {
 	api    *client.Client
 	ledger []objects.Key
 	puts   int
+	disks  []agenttest.Disk // only after mountDisks
 
 	// These are from the last time that the cluster was ready.
 	status  wire.ClusterStatus
@@ -39,10 +40,13 @@ type site struct {
 	master  int
 }
 
-func newSite(t *testing.T, nodes int, binary string) *site {
+func newSite(t *testing.T, nodes int, binary string, preparations ...func(*site)) *site {
 	s := &site{Deployment: agenttest.NewDeployment(t, nodes, "FRAMEDB_NODE_TAG=site")}
 	for _, a := range s.Agents {
 		a.Binary = binary
+	}
+	for _, prepare := range preparations {
+		prepare(s)
 	}
 	s.StartReady()
 	s.api = s.Agents[0].Client()
@@ -55,6 +59,13 @@ func newSite(t *testing.T, nodes int, binary string) *site {
 	s.awaitReady()
 	s.write(siteSize - 1)
 	return s
+}
+
+// mountDisks gives each node a disk that can lose power.
+func mountDisks(s *site) {
+	for _, a := range s.Agents {
+		s.disks = append(s.disks, a.MountDisk())
+	}
 }
 
 func (s *site) awaitReady() {
@@ -111,8 +122,8 @@ func (s *site) store() *objects.Store {
 	return store
 }
 
-// write adds a put to the ledger, and waits until the members have passed it to their files.
-func (s *site) write(replicas int) {
+// put adds a confirmed put to the ledger.
+func (s *site) put(replicas int) {
 	s.T.Helper()
 	s.puts++
 	key := objects.Key(fmt.Sprint("order-", s.puts))
@@ -121,6 +132,12 @@ func (s *site) write(replicas int) {
 		return err
 	})
 	s.ledger = append(s.ledger, key)
+}
+
+// write puts, and waits until the members have passed the put to their files.
+func (s *site) write(replicas int) {
+	s.T.Helper()
+	s.put(replicas)
 
 	for member := range siteSize {
 		polltest.Eventually(s.T, func() error { return s.hasInfo(member, "aof_buffer_length:0") })
