@@ -47,3 +47,11 @@ func RedisRemedy(reason string) string {
 	}
 	return ""
 }
+
+// WaitRemedy returns the remedy if a cluster's reason says that it waits for members, or else "".
+func WaitRemedy(reason string) string {
+	if strings.Contains(reason, "whose data may be newer") {
+		return "Bring back the members that it waits for. Force a failover only if they will not return."
+	}
+	return ""
+}

@@ -32,7 +32,7 @@ func OfOwner(owner wire.NodeName, sentences []string) []wire.Finding {
 		subject, _, _ := strings.Cut(sentence, ": ")
 		if name, ok := strings.CutPrefix(subject, "cluster "); ok {
 			f.Cluster, f.Command = wire.ClusterName(name), "framedb cluster info "+name
-			f.Remedy = cmp.Or(RedisRemedy(sentence), f.Remedy)
+			f.Remedy = cmp.Or(RedisRemedy(sentence), WaitRemedy(sentence), f.Remedy)
 		} else if id, ok := strings.CutPrefix(subject, "persistent instance "); ok {
 			f.Storage, f.Command = wire.FrameDBID(id), "framedb storage info "+id
 		}

@@ -90,7 +90,7 @@ func silentClusterRemedy(c *wire.Cluster, alive map[wire.NodeName]bool) string {
 	if c.Node != "" && !alive[c.Node] {
 		return findings.StartNode(c.Node)
 	}
-	return "Wait for a failover. If it does not come, look at the cluster's members."
+	return cmp.Or(findings.WaitRemedy(c.Status.Reason), "Wait for a failover. If it does not come, look at the cluster's members.")
 }
 
 // stuckConsumers reports each consumer once, even if it holds frames of many sources.
