@@ -55,7 +55,7 @@ func FindServer(ctx context.Context) (Server, error) {
 	nested := s3Settings(cmp.Or(env.SharedConfigProfile, config.DefaultSharedConfigProfile))
 	dualStack := cmp.Or(env.UseDualStackEndpoint, profile.UseDualStackEndpoint)
 	server.VirtualHost = nested["addressing_style"] == "virtual"
-	server.DualStack = nested["use_dualstack_endpoint"] == "true" || dualStack == aws.DualStackEndpointStateEnabled
+	server.DualStack = WantsDualStack(dualStackSetting(dualStack, nested["use_dualstack_endpoint"]))
 
 	if bundle := cmp.Or(env.CustomCABundle, profile.CustomCABundle); bundle != "" && !server.Insecure {
 		server.CAFile, err = filepath.Abs(bundle)

@@ -38,5 +38,5 @@ func (t Target) agentWantsDualStack() bool {
 			return server.DualStack
 		}
 	}
-	return strings.EqualFold(os.Getenv("AWS_USE_DUALSTACK_ENDPOINT"), "true")
+	return awschain.WantsDualStack(os.Getenv("AWS_USE_DUALSTACK_ENDPOINT"))
 }

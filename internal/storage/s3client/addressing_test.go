@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os/exec"
 	"strings"
 	"testing"
 
@@ -59,6 +60,36 @@ func TestAddressingFollowsTheSettings(t *testing.T) {
 			continue
 		}
 		wantRequestTo(t, client, c.want)
+	}
+}
+
+func TestDualStackIsTheDefaultWithoutIPv4(t *testing.T) {
+	if !awstest.Isolated(t) {
+		return
+	}
+
+	// Each case adds an address to the test's own network.
+	for _, c := range []struct {
+		address, setting string
+		want             bool
+	}{
+		{"fe80::1", "", false},
+		{"2001:db8::1", "", true},
+		{"169.254.1.1", "", true},
+		{"2001:db8::2", "false", false},
+		{"192.0.2.1", "", false},
+		{"192.0.2.2", "true", true},
+	} {
+		if out, err := exec.Command("ip", "address", "add", c.address, "dev", "lo").CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+		t.Setenv("AWS_USE_DUALSTACK_ENDPOINT", c.setting)
+
+		for _, target := range []Target{{}, {Credentials: awsCredentials}} {
+			if got := target.agentWantsDualStack(); got != c.want {
+				t.Errorf("credentials %q: got %v, want %+v", target.Credentials, got, c)
+			}
+		}
 	}
 }
 
