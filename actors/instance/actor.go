@@ -56,8 +56,9 @@ func (i *Instance) spawn(c actor.Context) {
 	if i.cfg.Objects != nil {
 		job.Spawn(c, crashlog.Sweeper, func() actor.Actor {
 			return sweep.New(sweep.Config{
-				Context: i.cfg.Context, Jobs: i.cfg.Jobs, ID: wire.FrameDBID(i.cfg.Cluster), Objects: i.cfg.Objects,
-				Every: cmp.Or(i.cfg.Timing.Sweep, sweep.DefaultEvery), Logger: i.cfg.Logger,
+				Context: i.cfg.Context, Jobs: i.cfg.Jobs, ID: wire.FrameDBID(i.cfg.Cluster),
+				Objects: startedObjects{objects: i.cfg.Objects, view: i.cfg.Store.View},
+				Every:   cmp.Or(i.cfg.Timing.Sweep, sweep.DefaultEvery), Logger: i.cfg.Logger,
 			})
 		})
 	}

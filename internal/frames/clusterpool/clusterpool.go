@@ -3,6 +3,7 @@
 package clusterpool
 
 import (
+	"net"
 	"slices"
 	"sync"
 
@@ -40,8 +41,12 @@ func New(cfg frames.Config, removed func(wire.ClusterName)) *Pool {
 //
 // Errors: ErrNotFound if v has no such cluster, ErrUnavailable after Close.
 func (p *Pool) Get(v *state.View, name wire.ClusterName) (*frames.Cluster, error) {
-	_, exists := v.Cluster(name)
+	cluster, exists := v.Cluster(name)
 	rows, index := v.InstancesOf(name), v.Index()
+	if exists && cluster.Status.Phase == wire.PhaseCreating {
+		rows = slices.DeleteFunc(slices.Clone(rows), mayLackItsName)
+	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.clients == nil {
@@ -64,6 +69,12 @@ func (p *Pool) Get(v *state.View, name wire.ClusterName) (*frames.Cluster, error
 	}
 	c.index = max(c.index, index)
 	return c.Cluster, nil
+}
+
+// mayLackItsName reports whether a new cluster's member may not be in DNS yet, as a pod that has not started.
+// A DNS cache would repeat the answer "no such host" to the cluster's own servers, often for 30 s.
+func mayLackItsName(m *wire.Instance) bool {
+	return m.Health == wire.HealthStopped && net.ParseIP(m.Host) == nil
 }
 
 // closeRemovedLocked runs whenever a client is added, which bounds the Pool. It spares

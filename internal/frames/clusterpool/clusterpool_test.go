@@ -66,6 +66,26 @@ func TestPoolFollowsNewestMembers(t *testing.T) {
 	}
 }
 
+func TestPoolOmitsTheUnstartedPodsOfANewCluster(t *testing.T) {
+	f := newFixture(t)
+	row, _ := f.create("c1").Cluster("c1")
+	members := []wire.Instance{
+		{ID: "c1-redis-node-0", Cluster: "c1", Role: wire.RoleMaster, Host: "pod-0.test", Health: wire.HealthHealthy},
+		{ID: "c1-redis-node-1", Cluster: "c1", Role: wire.RoleUnknown, Host: "pod-1.test", Health: wire.HealthStopped},
+	}
+
+	// Later, the Sentinel beside a stopped Redis may be needed.
+	for i, phase := range []wire.Phase{wire.PhaseCreating, wire.PhaseDegraded} {
+		status := row.Status
+		status.Phase = phase
+		f.get(f.apply(state.ReportCluster{Name: "c1", Status: status, Instances: members}), "c1")
+
+		if got := f.clients["c1"].members; len(got) != i+1 {
+			t.Errorf("%s: got the members %v, want %d", phase, got, i+1)
+		}
+	}
+}
+
 func TestPoolClosesRemovedClusters(t *testing.T) {
 	f := newFixture(t)
 	old := f.create("c1")
