@@ -2,6 +2,7 @@ package kubernetes
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -24,8 +25,17 @@ func (d *Driver) CheckName(ctx context.Context, name wire.ClusterName, spec *wir
 		return invalid("name", "%q does not begin with a letter, as the names of its Services on Kubernetes must: choose another name", name)
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, checkNameTimeout)
+	limited, cancel := context.WithTimeout(ctx, checkNameTimeout)
 	defer cancel()
+
+	err := d.refuseTakenName(limited, name, spec)
+	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+		return wire.Errorf(wire.CodeUnavailable, "check the name %s: Kubernetes' API server does not answer", name)
+	}
+	return err
+}
+
+func (d *Driver) refuseTakenName(ctx context.Context, name wire.ClusterName, spec *wire.ClusterSpec) error {
 	existing, err := d.inventoryOf(ctx, name)
 	if err != nil {
 		return err
