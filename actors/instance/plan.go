@@ -43,7 +43,7 @@ type Input struct {
 	stamps bool
 	// sharedStamp is the latest stamp that this agent has seen on a majority.
 	sharedStamp uint64
-	// masterRemoved says that the last master of a cluster across servers was on a node that is removed.
+	// masterRemoved says that the last master of a cluster across servers or on pods was on a node that is removed.
 	masterRemoved bool
 }
 

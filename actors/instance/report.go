@@ -120,7 +120,7 @@ func withoutIndex(rows []wire.Instance) []wire.Instance {
 // instance returns the row to store for a member.
 func (p *planner) instance(m *Member) wire.Instance {
 	row := wire.Instance{
-		ID: m.ID, Kind: wire.KindMemory, Cluster: p.Cluster.Name, NodeTag: p.Cluster.NodeTag, Node: m.Node,
+		ID: m.ID, Kind: wire.KindMemory, Cluster: p.Cluster.Name, NodeTag: p.Cluster.NodeTag, Node: p.nodeOf(m),
 		Role: wire.RoleUnknown, Host: m.Redis.Host, Port: m.Redis.Port,
 		SentinelPort: m.Sentinel.Port, Socket: m.Redis.Socket, TLS: p.Cluster.Status.TLS,
 	}

@@ -60,6 +60,7 @@ func (w *worker) round(ctx context.Context) result {
 	}
 	w.useTLS(in.Cluster.Status.TLS)
 	if in.Cluster.Status.Phase != wire.PhaseRemoving {
+		w.giveUpRemovedPods(limited, &in)
 		in.Seen = w.observe(limited, &in.Cluster.ClusterSpec)
 		w.cfg.Record.backups.mark(&in.Cluster, &in.Seen)
 		w.cfg.Record.setObservation(in.Seen)

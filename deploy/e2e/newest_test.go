@@ -85,6 +85,7 @@ func stopMembers(t *testing.T, members ...ledgerMember) {
 type ledger struct {
 	puts   int
 	master ledgerMember
+	loss   wire.PartialLoss // the latest that an operator has caused
 }
 
 func ledgerPath(n int) string {
@@ -125,12 +126,16 @@ func (l *ledger) check(t *testing.T) {
 		if err != nil || c.Status.Phase != wire.PhaseReady || strings.Count(l.master.redis("info replication"), "state=online") != 2 {
 			return fmt.Errorf("got %+v, %v", c.Status, err)
 		}
-		if !c.Status.DataLoss.At.IsZero() || c.Status.PartialLoss.Cause != "" {
-			t.Fatalf("got %+v, want no loss", c.Status)
+		if !c.Status.DataLoss.At.IsZero() || c.Status.PartialLoss != l.loss {
+			t.Fatalf("got %+v, want no new loss", c.Status)
 		}
 		return nil
 	})
+	l.read(t)
+}
 
+func (l *ledger) read(t *testing.T) {
+	t.Helper()
 	for n := range l.puts {
 		eventually(t, time.Minute, "a confirmed put is there", func() error {
 			_, err := api("GET", ledgerPath(n), "")
@@ -139,7 +144,7 @@ func (l *ledger) check(t *testing.T) {
 	}
 }
 
-// TestNewestCopyWinsAmongPods gives FrameDB no command after the cluster's creation.
+// TestNewestCopyWinsAmongPods gives FrameDB commands only in its last two steps.
 func TestNewestCopyWinsAmongPods(t *testing.T) {
 	must(t, "label", "nodes", "--all", "framedb="+tag)
 	createAgentsNamespace(t)
@@ -160,6 +165,7 @@ func TestNewestCopyWinsAmongPods(t *testing.T) {
 		{"power returns to the master last", func(t *testing.T) { l.cutPower(t, 2) }},
 		{"a former master returns first", l.returnFormerMasterFirst},
 		{"an empty disk", l.loseMastersDisk},
+		{"a majority with the master", l.returnMajority},
 		{"power returns to the master first", func(t *testing.T) { l.cutPower(t, 0) }},
 		{"power returns to the master second", func(t *testing.T) { l.cutPower(t, 1) }},
 	} {
@@ -169,6 +175,7 @@ func TestNewestCopyWinsAmongPods(t *testing.T) {
 			l.check(t)
 		}})
 	}
+	runSteps(t, step{"a forced choice", l.forceFormerMaster}, step{"a removed node", l.removeMastersNode})
 }
 
 func (l *ledger) cutPower(t *testing.T, mastersTurn int) {
@@ -190,6 +197,14 @@ func (l *ledger) returnFormerMasterFirst(t *testing.T) {
 
 	l.master.start(t)
 	awaitReason(t, ledgerCluster, "--to "+l.master.pod()+" --force")
+}
+
+func (l *ledger) returnMajority(t *testing.T) {
+	stopMembers(t, 0, 1, 2)
+
+	l.master.start(t)
+	l.master.next().start(t)
+	l.master.await(t, "info replication", "role:master")
 }
 
 func (l *ledger) loseMastersDisk(t *testing.T) {
@@ -222,4 +237,54 @@ func (l *ledger) stopAllButALaggard(t *testing.T) {
 	laggard.await(t, "config set masteruser framedb-replica", "OK")
 	laggard.redis("-p 26379 sentinel failover " + wire.MasterName)
 	laggard.await(t, "info replication", "role:master")
+}
+
+// forceFormerMaster gives up a put, which must not return with the newer copies.
+func (l *ledger) forceFormerMaster(t *testing.T) {
+	l.write(t, 2, l.master.next())
+	l.returnFormerMasterFirst(t)
+
+	inPod(t, "node1", "cluster failover "+ledgerCluster+" --to "+l.master.pod()+" --force", nil)
+	l.awaitForcedLoss(t)
+	l.puts--
+	l.check(t)
+
+	if _, err := api("GET", ledgerPath(l.puts), ""); err == nil || !strings.Contains(err.Error(), string(wire.CodeNotFound)) {
+		t.Errorf("got %v, want the put that was given up to be missing", err)
+	}
+}
+
+// removeMastersNode leaves the lab with two nodes.
+func (l *ledger) removeMastersNode(t *testing.T) {
+	const lost = ledgerMember(2)
+	if l.master != lost {
+		mustAPI(t, "POST", "/v1/clusters/"+ledgerCluster+"/failover", fmt.Sprintf(`{"to": %q}`, lost.pod()))
+		l.check(t)
+	}
+	l.write(t, 2, lost.next())
+
+	stopMembers(t, 0, 1, lost)
+	node(t, "remove", lost.node().number())
+	for m := range lost {
+		m.start(t)
+	}
+	awaitReason(t, ledgerCluster, "waits for "+lost.pod()+", whose data may be newer")
+
+	mustAPI(t, "DELETE", "/v1/nodes/"+lost.node().String(), "")
+	l.awaitForcedLoss(t)
+	l.write(t, 1, lost.next())
+	l.read(t)
+}
+
+func (l *ledger) awaitForcedLoss(t *testing.T) {
+	t.Helper()
+	eventually(t, 2*time.Minute, "the loss is reported", func() error {
+		c, err := getFrom[wire.Cluster](1, "/v1/clusters/"+ledgerCluster)
+		if loss := c.Status.PartialLoss; loss.Cause != wire.LossForced || loss == l.loss {
+			return fmt.Errorf("got %+v, %v", c.Status, err)
+		}
+
+		l.loss = c.Status.PartialLoss
+		return nil
+	})
 }

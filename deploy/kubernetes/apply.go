@@ -211,12 +211,12 @@ func immutableFieldsOf(set *appsv1.StatefulSet) Kept {
 }
 
 // replaceSet deletes a StatefulSet that cannot be updated in place. That is the case if
-// its immutable claim templates must change. It is also the case if another tool created
+// its immutable claim templates or pod management policy must change. It is also the case if another tool created
 // it, because that tool's fields, such as a probe, would remain in the pod template. The
 // pods keep running, and the next StatefulSet adopts them.
 func (d *Driver) replaceSet(ctx context.Context, design *Design, set *appsv1.StatefulSet) error {
 	managed := set.Labels[ownerLabel] == manager
-	if managed && design.matchesVolumes(set) {
+	if managed && design.matchesVolumes(set) && design.startsInOrder() == immutableFieldsOf(set).Ordered {
 		return nil
 	}
 	orphan := metav1.DeletePropagationOrphan

@@ -43,6 +43,8 @@ type memberState struct {
 	redisForeign, sentinelForeign bool
 	// empty says that an active Redis has copied nothing since its start.
 	empty bool
+	// givenUp says that nobody waits for this member, because its node was removed.
+	givenUp bool
 }
 
 // order assigns a role to a server.
@@ -137,6 +139,10 @@ func (b *boot) followed() []deploy.Claim {
 func (b *boot) cluster() newest.Cluster {
 	c := newest.Cluster{Name: b.design.Name, Backup: b.design.Spec.Backup, Record: b.design.record, Claims: b.claims}
 	for _, m := range b.members {
+		if m.givenUp {
+			continue
+		}
+
 		sentinelAnswers := m.sentinel == serverHeld || m.sentinel == serverActive
 		c.SentinelUnknown = c.SentinelUnknown || m.sentinel == serverSilent
 		c.Members = append(c.Members, newest.Member{

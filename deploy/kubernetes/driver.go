@@ -57,6 +57,8 @@ type clusterCache struct {
 	keepReasons map[int]string
 	// labelled are the pods that have masterLabel.
 	labelled []wire.FrameDBID
+	// givenUp is the last result of GiveUp.
+	givenUp []wire.FrameDBID
 }
 
 var _ deploy.Driver = (*Driver)(nil)

@@ -246,7 +246,7 @@ func (d *Driver) queryServers(ctx context.Context, name wire.ClusterName, peer s
 	var wg sync.WaitGroup
 	for i, p := range pods {
 		m := &members[i]
-		m.ordinal = p.ordinal
+		m.ordinal, m.givenUp = p.ordinal, d.cacheOf(name).hasGivenUp(p)
 		if p.redis.running {
 			m.redis = serverSilent
 			wg.Go(func() {

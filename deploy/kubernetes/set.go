@@ -42,7 +42,7 @@ const (
 // nothing. The update strategy is OnDelete, so that members restart only when it is safe.
 func (d *Design) set() *appsv1.StatefulSet {
 	policy := appsv1.ParallelPodManagement
-	if d.Kept.Ordered {
+	if d.startsInOrder() {
 		policy = appsv1.OrderedReadyPodManagement
 	}
 	set := &appsv1.StatefulSet{
@@ -73,6 +73,10 @@ func (d *Design) set() *appsv1.StatefulSet {
 	}
 	return set
 }
+
+// startsInOrder keeps the policy of an adopted StatefulSet, but not with backup: the first pod would wait
+// for the data of the later ones, which Kubernetes creates only once the first is ready.
+func (d *Design) startsInOrder() bool { return d.Kept.Ordered && !d.Spec.Backup }
 
 func (d *Design) pod() corev1.PodSpec {
 	pod := corev1.PodSpec{

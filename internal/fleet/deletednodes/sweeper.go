@@ -211,6 +211,20 @@ func onlyCopyOn(v *state.View, name wire.NodeName) string {
 		if c.Node == name && c.Backup && c.Status.Phase != wire.PhaseRemoving {
 			return "the volumes of cluster " + string(c.Name)
 		}
+		if mayWaitFor(v, c, name) {
+			return "a backup of cluster " + string(c.Name) + " that may be the newest, which only framedb node remove gives up"
+		}
 	}
 	return ""
+}
+
+// mayWaitFor reports whether a cluster with backup lacks a master with a replica, and had a member on the node.
+// Removing the node would end that wait, which only an operator may do.
+func mayWaitFor(v *state.View, c *wire.Cluster, name wire.NodeName) bool {
+	var hadMember, hasMaster bool
+	for _, m := range v.InstancesOf(c.Name) {
+		hadMember = hadMember || m.Node == name
+		hasMaster = hasMaster || (m.Node != name && m.Role == wire.RoleMaster && c.Status.ReadyMembers > 1)
+	}
+	return c.Backup && c.Status.Phase != wire.PhaseRemoving && hadMember && !hasMaster
 }

@@ -176,6 +176,28 @@ func TestAgentWithTheOnlyCopyStopsCountingButStays(t *testing.T) {
 	f.wantAfter(0, "forgotten")
 }
 
+func TestAgentStaysWhileAClusterMayWaitForItsBackup(t *testing.T) {
+	f := newFixture(t, state.CloudLevel)
+	f.Must(t, state.CreateClusters{Names: []wire.ClusterName{"c"}, Spec: wire.ClusterSpec{NodeTag: "site", Replicas: 3, Quorum: 2, Backup: true}})
+	report := func(role wire.Role, readyMembers int) {
+		row, _ := f.View().Cluster("c")
+		status := row.Status
+		status.ReadyMembers = readyMembers
+		f.Must(t, state.ReportCluster{Name: "c", Status: status, Instances: []wire.Instance{
+			{ID: "c-redis-node-0", Cluster: "c", Node: "n1", Role: role},
+			{ID: "c-redis-node-1", Cluster: "c", Node: "n2", Role: wire.RoleUnknown},
+		}})
+	}
+
+	report(wire.RoleUnknown, 0)
+	f.wantAfter(0, "counted")
+	f.wantAfter(after, "deleted")
+	f.wantFinding("a backup of cluster c")
+
+	report(wire.RoleMaster, 2)
+	f.wantAfter(0, "forgotten")
+}
+
 func TestAgentThatRaftKeepsLosesNothing(t *testing.T) {
 	f := newFixture(t, state.CloudLevel)
 	f.raftErr = wire.Errorf(wire.CodeConflict, "agent is alive")
