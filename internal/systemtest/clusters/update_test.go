@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/testkit/certstest"
 )
 
 func TestClusterUpdateEndsAndKeepsTheData(t *testing.T) {
@@ -47,5 +48,23 @@ func TestClusterUpdateEndsAndKeepsTheData(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestClusterUpdateSwitchesTLSAndKeepsTheData(t *testing.T) {
+	t.Parallel()
+	authority := certstest.New(t)
+	files := authority.Redis(t.TempDir())
+	env := append(agenttest.TLSEnv(authority.Agent(t.TempDir())), "FRAMEDB_REDIS_TLS_CERT_FILE="+files.Cert, "FRAMEDB_REDIS_TLS_KEY_FILE="+files.Key)
+	a := agenttest.Start(t, env...)
+
+	for name, members := range map[string]int{"one": 1, "three": 3} {
+		a.Framedb(fmt.Sprintf("cluster create %s --node-tag node-1 --replicas %d", name, members), 0)
+		a.Framedb("object put "+name+"/kept "+agenttest.File(t, "content"), 0)
+
+		for _, flag := range []string{"--tls", "--tls=false"} {
+			a.Framedb("cluster update "+name+" "+flag, 0)
+			a.Framedb("object get "+name+"/kept -", 0, "content")
+		}
 	}
 }
