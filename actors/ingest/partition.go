@@ -40,7 +40,7 @@ type partition struct {
 	// Used only by the writer, for frames that may not fit their cluster.
 	refused       frames.LaneSeq // the last large frame that failed
 	emptyRefusals int            // how often in a row an empty cluster has refused it
-	deadLetter    frames.LaneSeq // the last frame that never fits
+	drainedTo     frames.LaneSeq // the last finished frame of a batch that has failed halfway
 
 	opening sync.Mutex // held while the spool is opened or closed
 

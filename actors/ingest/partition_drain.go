@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/actors/ingest/spool"
+	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/retry"
 )
@@ -170,8 +171,14 @@ func (d *drainer) read(buf []byte) drainBatch {
 // writeFitting stores entries in requests that fit the target's memory. A frame that never fits
 // goes to the dead-letter directory.
 func (d *drainer) writeFitting(ctx context.Context, entries []*entry) error {
+	// The spool advances by whole batches, so a retry reads the finished requests again.
+	p := d.partition
+	for len(entries) > 0 && !entries[0].seq.After(p.drainedTo) {
+		entries = entries[1:]
+	}
+
 	for len(entries) > 0 {
-		target, err := d.partition.current()
+		target, err := p.current()
 		if err != nil {
 			return err
 		}
@@ -180,18 +187,16 @@ func (d *drainer) writeFitting(ctx context.Context, entries []*entry) error {
 		if err := d.writeOrSave(ctx, &target, entries[:n]); err != nil {
 			return err
 		}
+		p.drainedTo = entries[n-1].seq
 		entries = entries[n:]
 	}
+	p.drainedTo = frames.LaneSeq{}
 	return nil
 }
 
 // writeOrSave stores one request of writeFitting, in which a large frame is alone.
 func (d *drainer) writeOrSave(ctx context.Context, t *Target, entries []*entry) error {
 	p, first := d.partition, entries[0]
-	if len(entries) == 1 && !first.seq.After(p.deadLetter) {
-		return nil // a later frame of the batch has failed, and the drain has begun again
-	}
-
 	err := t.checkFits(first.Sizes)
 	if err == nil {
 		err = d.write(ctx, entries)
@@ -200,11 +205,7 @@ func (d *drainer) writeOrSave(ctx context.Context, t *Target, entries []*entry) 
 		}
 	}
 
-	if err := p.saveDeadLetter(first, err); err != nil {
-		return err
-	}
-	p.deadLetter = first.seq
-	return nil
+	return p.saveDeadLetter(first, err)
 }
 
 // write stores entries. If the batch is permanently refused, it stores them one by one.

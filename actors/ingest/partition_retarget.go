@@ -42,7 +42,12 @@ func (n TargetName) persistent() (id string, ok bool) {
 // another partition meanwhile, so this partition must overwrite nothing there.
 func (p *partition) storeAt(ctx context.Context, t *Target, batch frames.Lane, opts frames.PutOptions, mayPause bool) ([]frames.Stored, error) {
 	if to, ok := t.Destination.(absentStorer); ok && t.Name != p.key.target {
-		return to.StoreAbsent(ctx, batch)
+		stored, err := to.StoreAbsent(ctx, batch)
+		if isPermanent(err) {
+			// The previous target may have other limits. With this code, a drain keeps the frame as a dead letter.
+			err = wire.Errorf(wire.CodePrecondition, "%s refuses the frame: %v", t.Name, err)
+		}
+		return stored, err
 	}
 	return p.storeShared(ctx, t, batch, opts, mayPause)
 }
