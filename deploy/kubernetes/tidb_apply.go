@@ -108,8 +108,9 @@ func (d *TiDBDesign) build(s *tidbView) (objects []*unstructured.Unstructured, p
 		d.Versions[k] = text(s.objects[k], "spec", "template", "spec", "version")
 	}
 
+	// limitOpenFiles sets two parameters. A single one is the user's.
 	tikv := s.objects[kindTiKV]
-	d.keepsOpenFiles = tikv != nil && !strings.Contains(text(tikv, "spec", "template", "spec", "config"), openFilesName)
+	d.keepsOpenFiles = tikv != nil && strings.Count(text(tikv, "spec", "template", "spec", "config"), openFilesName) < 2
 
 	// Existing data keeps its identity, whoever applies a spec to it.
 	if cluster := s.objects[kindCluster]; cluster != nil {
