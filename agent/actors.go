@@ -36,16 +36,11 @@ func (a *agent) startActors(context.Context) error {
 		return err
 	}
 	a.store.HandleCalls(a.host.Handler(a.actors.Handle))
-	ctx, cancel := context.WithCancel(context.Background())
-	done := a.background("actors", func() error {
+	a.lifecycle.started("actors", a.startLoop("actors", func(ctx context.Context) error {
 		if a.store.WaitReady(ctx) != nil {
 			return nil // shutting down
 		}
 		return a.actors.Run(ctx)
-	})
-	a.lifecycle.started("actors", func(stop context.Context) error {
-		cancel()
-		return wait(stop, done)
-	})
+	}))
 	return nil
 }

@@ -15,16 +15,10 @@ func (a *agent) watchAddresses(context.Context) error {
 		IsAlive:  func(node wire.NodeName) bool { return a.alive()[node] },
 	}
 
-	ctx, cancel := context.WithCancel(context.Background())
-	done := a.background("database addresses", func() error {
+	a.runLoop("database addresses", func(ctx context.Context) {
 		if a.store.WaitReady(ctx) == nil {
 			watcher.Run(ctx)
 		}
-		return nil
-	})
-	a.lifecycle.started("database addresses", func(stop context.Context) error {
-		cancel()
-		return wait(stop, done)
 	})
 
 	return nil

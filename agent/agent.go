@@ -249,6 +249,24 @@ func (a *agent) background(name string, f func() error) <-chan struct{} {
 	return done
 }
 
+// startLoop runs f in the background. stop cancels the context of f, and waits until f has returned.
+func (a *agent) startLoop(name string, f func(context.Context) error) (stop func(context.Context) error) {
+	ctx, cancel := context.WithCancel(context.Background())
+	done := a.background(name, func() error { return f(ctx) })
+	return func(limit context.Context) error {
+		cancel()
+		return wait(limit, done)
+	}
+}
+
+// runLoop starts a part that is only a loop, and cannot fail.
+func (a *agent) runLoop(name string, f func(context.Context)) {
+	a.lifecycle.started(name, a.startLoop(name, func(ctx context.Context) error {
+		f(ctx)
+		return nil
+	}))
+}
+
 func wait(ctx context.Context, done <-chan struct{}) error {
 	select {
 	case <-done:

@@ -12,8 +12,7 @@ func (a *agent) monitorBuckets(context.Context) error {
 	a.bucketMonitor = buckets.NewMonitor(a.buckets, a.metrics, a.log)
 	a.unsaved = &unsavedResults{buckets: a.buckets, node: a.node, view: a.store.View, catalogs: a.objects.WithCatalog, backups: a.backups}
 
-	ctx, cancel := context.WithCancel(context.Background())
-	done := a.background("bucket monitor", func() error {
+	a.runLoop("bucket monitor", func(ctx context.Context) {
 		var loops sync.WaitGroup
 		defer loops.Wait()
 
@@ -21,11 +20,6 @@ func (a *agent) monitorBuckets(context.Context) error {
 		loops.Go(func() { a.watchVersions(ctx) })
 		loops.Go(func() { a.unsaved.run(ctx) })
 		a.bucketMonitor.Run(ctx)
-		return nil
-	})
-	a.lifecycle.started("bucket monitor", func(stop context.Context) error {
-		cancel()
-		return wait(stop, done)
 	})
 	return nil
 }

@@ -30,20 +30,13 @@ func (a *agent) loadCache() (*objectcache.Cache, error) {
 
 // watchCache makes the cache give way to the other users of its disk, and to removed instances.
 func (a *agent) watchCache(context.Context) error {
-	ctx, cancel := context.WithCancel(context.Background())
-	done := a.background("object cache", func() error {
+	a.runLoop("object cache", func(ctx context.Context) {
 		for retry.Sleep(ctx, retry.NextTick(cacheInterval)) {
 			a.buckets.Cache().Yield(0)
 			if a.ready() == nil {
 				a.buckets.PruneCache()
 			}
 		}
-		return nil
-	})
-
-	a.lifecycle.started("object cache", func(ctx context.Context) error {
-		cancel()
-		return wait(ctx, done)
 	})
 	return nil
 }

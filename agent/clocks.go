@@ -37,17 +37,10 @@ func (a *agent) openClocks(context.Context) error {
 
 // watchClocks compares this node's clock with the others, once the store knows them.
 func (a *agent) watchClocks(context.Context) error {
-	ctx, cancel := context.WithCancel(context.Background())
-	done := a.background("clocks", func() error {
+	a.runLoop("clocks", func(ctx context.Context) {
 		for ok := a.store.WaitReady(ctx) == nil; ok; ok = retry.Sleep(ctx, clockInterval) {
 			a.compareClocks(ctx)
 		}
-		return nil
-	})
-
-	a.lifecycle.started("clocks", func(stop context.Context) error {
-		cancel()
-		return wait(stop, done)
 	})
 	return nil
 }

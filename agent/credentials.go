@@ -28,14 +28,6 @@ func (a *agent) openTokens(context.Context) error {
 	if a.tokens, err = httpapi.OpenNarrowTokens(a.cfg.APITokensFile, a.cfg.NarrowTokensFile, a.log); a.tokens == nil {
 		return err
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	done := a.background("API tokens", func() error {
-		a.tokens.Follow(ctx)
-		return nil
-	})
-	a.lifecycle.started("API tokens", func(stop context.Context) error {
-		cancel()
-		return wait(stop, done)
-	})
+	a.runLoop("API tokens", a.tokens.Follow)
 	return nil
 }

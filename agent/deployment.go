@@ -49,15 +49,13 @@ func (a *agent) openGossip(context.Context) error {
 	a.gossip = gossip
 	a.peers.follow(gossip)
 
-	probing, stopProbing := context.WithCancel(context.Background())
-	done := a.background("probes of missed agents", func() error {
-		a.probeMissed(probing)
+	stopProbing := a.startLoop("probes of missed agents", func(ctx context.Context) error {
+		a.probeMissed(ctx)
 		return nil
 	})
 
 	a.lifecycle.started("gossip", func(ctx context.Context) error {
-		stopProbing()
-		return errors.Join(wait(ctx, done), gossip.Leave(ctx), gossip.Close())
+		return errors.Join(stopProbing(ctx), gossip.Leave(ctx), gossip.Close())
 	})
 	return nil
 }

@@ -25,16 +25,10 @@ func (a *agent) meterDisks(context.Context) error {
 		Highest: func(dir string) int64 { return max(config.StorageMinFreeOn(&a.cfg, dir), config.SpoolMinFree(&a.cfg)) },
 	})
 
-	ctx, cancel := context.WithCancel(context.Background())
-	done := a.background("disk usage", func() error {
+	a.runLoop("disk usage", func(ctx context.Context) {
 		for retry.Sleep(ctx, retry.NextTick(spaceInterval)) {
 			a.meter.Update(ctx)
 		}
-		return nil
-	})
-	a.lifecycle.started("disk usage", func(stop context.Context) error {
-		cancel()
-		return wait(stop, done)
 	})
 	return nil
 }

@@ -21,19 +21,14 @@ func (a *agent) followFeatureLevel(ctx context.Context) error {
 		return a.keepFormat()
 	}
 
-	ctx, cancel := context.WithCancel(context.Background())
-	done := a.background("feature level", func() error {
+	a.lifecycle.started("feature level", a.startLoop("feature level", func(ctx context.Context) error {
 		for retry.Sleep(ctx, featureLevelPause) {
 			if a.recordFeatureLevel(ctx) {
 				return a.keepFormat()
 			}
 		}
 		return nil
-	})
-	a.lifecycle.started("feature level", func(stop context.Context) error {
-		cancel()
-		return wait(stop, done)
-	})
+	}))
 
 	return nil
 }

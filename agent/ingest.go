@@ -60,25 +60,20 @@ func (a *agent) openIngest(context.Context) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	fetching, stopFetching := context.WithCancel(ctx)
-	ingestDone := a.background("ingest", func() error {
+	stopIngest := a.startLoop("ingest", func(ctx context.Context) error {
 		if a.store.WaitReady(ctx) != nil {
 			return nil // shutting down
 		}
 		return a.ingest.Run(ctx)
 	})
-	fetchDone := a.background("inputs", func() error {
-		if a.store.WaitReady(fetching) == nil {
-			a.ingest.intake.Fetch(fetching, a.ingest.Service)
+	stopFetching := a.startLoop("inputs", func(ctx context.Context) error {
+		if a.store.WaitReady(ctx) == nil {
+			a.ingest.intake.Fetch(ctx, a.ingest.Service)
 		}
 		return nil
 	})
 	a.lifecycle.started("ingest", func(stop context.Context) error {
-		stopFetching()
-		err := wait(stop, fetchDone)
-		cancel()
-		err = errors.Join(err, wait(stop, ingestDone))
+		err := errors.Join(stopFetching(stop), stopIngest(stop))
 		a.ingest.intake.Close()
 		return err
 	})

@@ -63,21 +63,15 @@ func (a *agent) recordDeployment(context.Context) error {
 		return nil
 	}
 
-	ctx, cancel := context.WithCancel(context.Background())
-	done := a.background("record of the deployment", func() error {
+	a.runLoop("record of the deployment", func(ctx context.Context) {
 		for {
 			backoff := retry.NewBackoff(time.Second, recordInterval)
 			for !a.tryToRecordDeployment(ctx) && backoff.Sleep(ctx) {
 			}
 			if !retry.Sleep(ctx, recordInterval) {
-				return nil
+				return
 			}
 		}
-	})
-
-	a.lifecycle.started("record of the deployment", func(stop context.Context) error {
-		cancel()
-		return wait(stop, done)
 	})
 	return nil
 }

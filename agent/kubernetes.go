@@ -81,11 +81,9 @@ func (a *agent) openKubernetes(ctx context.Context) error {
 	a.driver, a.storage, a.kube = driver, storage, driver
 	a.installation = a.newInstallation(client)
 	a.lifecycle.started("driver of persistent instances", storage.Close)
-	ctx, cancel := context.WithCancel(context.Background())
-	done := a.background("socket directory", func() error { return driver.Run(ctx) })
+	stopDriver := a.startLoop("socket directory", driver.Run)
 	a.lifecycle.started("kubernetes driver", func(stop context.Context) error {
-		cancel()
-		return errors.Join(wait(stop, done), driver.Close(stop))
+		return errors.Join(stopDriver(stop), driver.Close(stop))
 	})
 	return a.openPodDatabases()
 }
@@ -129,8 +127,7 @@ func (a *agent) followLabel(ctx context.Context) error {
 		a.log.Warn("node_tag does not place pods on Kubernetes; set the node's label framedb instead", "node_tag", a.cfg.NodeTags)
 	}
 	labeled := make(chan struct{}, 1)
-	following, cancel := context.WithCancel(context.Background())
-	done := a.background("node label", func() error {
+	a.lifecycle.started("node label", a.startLoop("node label", func(following context.Context) error {
 		return a.kube.FollowNode(following, func(ctx context.Context, node kubernetes.NodeState) error {
 			a.ownNode.set(node)
 			if !node.Exists {
@@ -148,11 +145,7 @@ func (a *agent) followLabel(ctx context.Context) error {
 			a.kube.MarkNode(ctx, bucketsOnDisk(a.store.View(), a.node), a.buckets.MayHaveOnlyCopy())
 			return err
 		})
-	})
-	a.lifecycle.started("node label", func(stop context.Context) error {
-		cancel()
-		return wait(stop, done)
-	})
+	}))
 	select {
 	case <-labeled:
 	case <-time.After(labelTimeout):

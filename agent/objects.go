@@ -30,14 +30,12 @@ func (a *agent) openObjects(context.Context) error {
 		IdleFor: 2 * sweep.DefaultEvery,
 	})
 
-	ctx, cancel := context.WithCancel(context.Background())
-	done := a.background("damaged objects", func() error {
+	stopFollowing := a.startLoop("damaged objects", func(ctx context.Context) error {
 		a.damaged.Follow(ctx, a.objects.Store)
 		return nil
 	})
 	a.lifecycle.started("objects", func(stop context.Context) error {
-		cancel()
-		return errors.Join(wait(stop, done), a.objects.Close())
+		return errors.Join(stopFollowing(stop), a.objects.Close())
 	})
 	return nil
 }

@@ -51,16 +51,10 @@ func (a *agent) watchOtherDisks(context.Context) error {
 		return paths
 	}
 
-	ctx, cancel := context.WithCancel(context.Background())
-	done := a.background("other disks", func() error {
+	a.runLoop("other disks", func(ctx context.Context) {
 		for pause := time.Duration(0); retry.Sleep(ctx, pause); pause = retry.NextTick(otherDisksInterval) {
 			a.disks.measure()
 		}
-		return nil
-	})
-	a.lifecycle.started("other disks", func(stop context.Context) error {
-		cancel()
-		return wait(stop, done)
 	})
 	return nil
 }

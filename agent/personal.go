@@ -43,18 +43,11 @@ func (a *agent) exitWhenIdle(context.Context) error {
 		return nil
 	}
 
-	ctx, cancel := context.WithCancel(context.Background())
-	done := a.background("idle timer", func() error {
+	a.runLoop("idle timer", func(ctx context.Context) {
 		if reason := a.idleness.Wait(ctx); reason != "" {
 			a.log.Info("the personal agent exits", "reason", reason)
 			a.exit()
 		}
-		return nil
-	})
-
-	a.lifecycle.started("idle timer", func(stop context.Context) error {
-		cancel()
-		return wait(stop, done)
 	})
 	return nil
 }
@@ -68,16 +61,7 @@ func (a *agent) watchIdleDirectories() *idledirs.Tracker {
 	tracker := &idledirs.Tracker{Files: &a.sqliteFiles, Logger: a.log}
 	tracker.Instances = func() []*wire.PersistentInstance { return a.store.View().PersistentInstances() }
 
-	ctx, cancel := context.WithCancel(context.Background())
-	done := a.background("idle directories", func() error {
-		tracker.Run(ctx)
-		return nil
-	})
-
-	a.lifecycle.started("idle directories", func(stop context.Context) error {
-		cancel()
-		return wait(stop, done)
-	})
+	a.runLoop("idle directories", tracker.Run)
 	return tracker
 }
 

@@ -91,8 +91,7 @@ func (a *agent) registerMaxCameras(context.Context) error {
 		return nil
 	}
 
-	ctx, cancel := context.WithCancel(context.Background())
-	done := a.background("registration of max_cameras", func() error {
+	a.runLoop("registration of max_cameras", func(ctx context.Context) {
 		for ctx.Err() == nil {
 			v := a.store.View()
 			self, registered := v.Node(a.node)
@@ -106,12 +105,6 @@ func (a *agent) registerMaxCameras(context.Context) error {
 			}
 			retry.Sleep(ctx, registerPause)
 		}
-		return nil
-	})
-
-	a.lifecycle.started("registration of max_cameras", func(stop context.Context) error {
-		cancel()
-		return wait(stop, done)
 	})
 	return nil
 }

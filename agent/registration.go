@@ -42,15 +42,7 @@ func (a *agent) register(ctx context.Context) error {
 	if err := a.propose(ctx, memory); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	done := a.background("registration", func() error {
-		a.followMemory(ctx)
-		return nil
-	})
-	a.lifecycle.started("registration", func(stop context.Context) error {
-		cancel()
-		return wait(stop, done)
-	})
+	a.runLoop("registration", a.followMemory)
 	return nil
 }
 

@@ -64,16 +64,10 @@ type spaceMonitor struct {
 func (a *agent) watchSpace(context.Context) error {
 	a.space = &spaceMonitor{node: a.node, dir: a.dir.Join(datadir.StorageDir), limitOn: a.storageLimit, view: a.store.View, objects: a.objects, log: a.log, trims: a.recorder.Trims,
 		locator: a.locator(), buckets: a.buckets, local: a.storage.StorageNodeBound()}
-	ctx, cancel := context.WithCancel(context.Background())
-	done := a.background("disk space", func() error {
+	a.runLoop("disk space", func(ctx context.Context) {
 		for retry.Sleep(ctx, retry.NextTick(spaceInterval)) {
 			a.space.measureAll(ctx)
 		}
-		return nil
-	})
-	a.lifecycle.started("disk space", func(ctx context.Context) error {
-		cancel()
-		return wait(ctx, done)
 	})
 	return nil
 }

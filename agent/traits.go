@@ -127,17 +127,10 @@ func (a *agent) isRegistrationStale(v *state.View) bool {
 
 // followTraits registers the node again when its traits change, and when all agents first know them.
 func (a *agent) followTraits(context.Context) error {
-	ctx, cancel := context.WithCancel(context.Background())
-	done := a.background("registration of the node's traits", func() error {
+	a.runLoop("registration of the node's traits", func(ctx context.Context) {
 		for ctx.Err() == nil {
 			a.syncTraits(ctx)
 		}
-		return nil
-	})
-
-	a.lifecycle.started("registration of the node's traits", func(stop context.Context) error {
-		cancel()
-		return wait(stop, done)
 	})
 	return nil
 }
@@ -176,16 +169,7 @@ func (a *agent) sweepDeletedNodes(context.Context) error {
 		},
 	}
 
-	ctx, cancel := context.WithCancel(context.Background())
-	done := a.background("deleted nodes", func() error {
-		a.sweeper.Run(ctx)
-		return nil
-	})
-
-	a.lifecycle.started("deleted nodes", func(stop context.Context) error {
-		cancel()
-		return wait(stop, done)
-	})
+	a.runLoop("deleted nodes", a.sweeper.Run)
 	return nil
 }
 
