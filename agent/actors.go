@@ -13,7 +13,7 @@ import (
 
 // startActors runs the actors once the log is replayed. Until then the store shows
 // outdated clusters.
-func (a *agent) startActors(context.Context) error {
+func startActors(_ context.Context, a *agent) error {
 	var err error
 	namespace := "" // only Kubernetes resolves the clusters' services
 	if a.driver.Name() == "kubernetes" {

@@ -8,7 +8,7 @@ import (
 )
 
 // watchAddresses chooses the active addresses of external databases, once the log is replayed.
-func (a *agent) watchAddresses(context.Context) error {
+func watchAddresses(_ context.Context, a *agent) error {
 	watcher := &addresses.Watcher{
 		Node: a.node, Store: a.store, Password: a.driver.Password(), Logger: a.log,
 		IsLeader: func() bool { return a.store.Status().IsLeader },

@@ -99,7 +99,9 @@ type agent struct {
 	consumers *groups.Hub
 	recorder  *recorder.Recorder
 	actors    *actors.Actors
-	mappings  mappingCheck
+	health    registry
+	versions  versionCheck
+	pixels    rawPixels
 	mover     *placement.Mover
 	host      placement.Host
 	ownNode   ownNode
@@ -109,9 +111,6 @@ type agent struct {
 	registered atomic.Bool
 	waiting    atomic.Pointer[string] // why the agent has not joined yet; nil if unknown
 	failed     chan error             // receives the error of a part that stopped unexpectedly
-
-	// The pixels of local sources that came from other nodes, and that found no room here.
-	fetched, spilled sourceMeter
 }
 
 // Run runs an agent until ctx ends or one of its parts fails, and returns when all parts
@@ -135,7 +134,7 @@ func Run(ctx context.Context, cfg Config, log *slog.Logger, onReady func(Config)
 		lifecycle: lifecycle{log: log},
 		failed:    make(chan error, 8),
 	}
-	a.idleness = a.newIdleness()
+	a.idleness = newIdleness(a)
 	a.metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	var err error
 	if a.counters, err = refcount.NewCounters(a.metrics); err == nil {
@@ -166,48 +165,48 @@ func Run(ctx context.Context, cfg Config, log *slog.Logger, onReady func(Config)
 
 // start starts the agent's parts in order. Each part may use the parts started before it.
 func (a *agent) start(ctx context.Context) error {
-	steps := []func(context.Context) error{
-		a.openDataDir,
-		a.openClocks,
-		a.openCerts,
-		a.openRedisTLS,
-		a.openTokens,
-		a.listen,
-		a.listenS3,
-		a.logUnsafeSettings,
-		a.openDriver,
-		a.openStore,
-		a.recordDeployment,
-		a.meterDisks,
-		a.openBuckets,
-		a.openObjects,
-		a.openRecorder,
-		a.watchSpace,
-		a.watchCache,
-		a.openBackups,
-		a.watchOtherDisks,
-		a.monitorBuckets,
-		a.openFrameCache,
-		a.openIngest,
-		a.openConsumers,
-		a.openGossip,
-		a.openMover,
-		a.startActors,
-		a.sweepDeletedNodes,
-		a.watchAddresses,
-		a.watchClocks,
-		a.registerHealthMetrics,
-		a.serve,
-		a.notifySystemd,
-		a.readOwnNode,
-		a.register,
-		a.followTraits,
-		a.registerMaxCameras,
-		a.followLabel,
-		a.exitWhenIdle,
+	steps := []func(context.Context, *agent) error{
+		openDataDir,
+		openClocks,
+		openCerts,
+		openRedisTLS,
+		openTokens,
+		listen,
+		listenS3,
+		logUnsafeSettings,
+		openDriver,
+		openStore,
+		recordDeployment,
+		meterDisks,
+		openBuckets,
+		openObjects,
+		openRecorder,
+		watchSpace,
+		watchCache,
+		openBackups,
+		watchOtherDisks,
+		monitorBuckets,
+		openFrameCache,
+		openIngest,
+		openConsumers,
+		openGossip,
+		openMover,
+		startActors,
+		sweepDeletedNodes,
+		watchAddresses,
+		watchClocks,
+		registerHealth,
+		serve,
+		notifySystemd,
+		readOwnNode,
+		register,
+		followTraits,
+		registerMaxCameras,
+		followLabel,
+		exitWhenIdle,
 	}
 	for _, step := range steps {
-		if err := step(ctx); err != nil {
+		if err := step(ctx, a); err != nil {
 			return err
 		}
 		if ctx.Err() != nil {
@@ -217,7 +216,7 @@ func (a *agent) start(ctx context.Context) error {
 	return nil
 }
 
-func (a *agent) openDataDir(context.Context) error {
+func openDataDir(_ context.Context, a *agent) error {
 	dir, err := datadir.Open(a.cfg.DataDir)
 	if err != nil {
 		return err

@@ -13,7 +13,7 @@ import (
 	"github.com/framedb/framedb/internal/agentparts"
 )
 
-func (a *agent) serve(ctx context.Context) error {
+func serve(ctx context.Context, a *agent) error {
 	network := a.network()
 	parts := agentparts.API{Buckets: a.buckets, GiveUpNode: a.actors.GiveUpNodeAfter, CheckPodDatabase: a.inPod.checker()}
 	parts.JobWarning = config.TemporaryWarning(&a.cfg)
@@ -28,7 +28,7 @@ func (a *agent) serve(ctx context.Context) error {
 		Socket: a.cfg.Socket, SocketDir: a.cfg.SocketDir, StartedAt: a.started,
 		Store: a.store, Raft: a.store, Sync: a.actors, Sentinels: a.sentinels, Objects: a.objects, Backups: a.backups, Ingest: a.ingest, Consumers: a.consumers, Groups: a.consumers, Counters: a.counters, Nodes: a.nodes(), Password: a.password, Tokens: a.tokens,
 		Unstored: a.recorder.Unstored, DiscardUnstored: a.recorder.Discard,
-		Members: a.members, Findings: a.findings, AuditFile: a.cfg.AuditFile, Ready: a.ready, Dial: network.Dial, PageHosts: a.cfg.PageHosts, FFmpeg: a.cfg.FFmpeg,
+		Members: a.members, Findings: a.health.findings, AuditFile: a.cfg.AuditFile, Ready: a.ready, Dial: network.Dial, PageHosts: a.cfg.PageHosts, FFmpeg: a.cfg.FFmpeg,
 		S3URL: a.s3URL(), S3Domains: a.cfg.S3Domains, S3Origins: a.cfg.S3CORSOrigins,
 		OtherPasswords: func() []string { return a.acceptedPasswords().Admin },
 		Logger:         a.log, Gatherer: a.metrics, Registerer: a.metrics, Specs: specs{a}, CheckStorage: specs{a}.checkStorage,

@@ -27,11 +27,11 @@ type backupPaths struct {
 	repos map[string]*backup.Repository // guarded by mu
 }
 
-func (a *agent) loadBackupPaths(cfg backup.Config) *backupPaths {
+func loadBackupPaths(a *agent, cfg backup.Config) *backupPaths {
 	file := a.dir.Join(datadir.BackupsFile)
 
 	p := &backupPaths{cfg: cfg, repos: map[string]*backup.Repository{}}
-	p.check = func(path string) error { return config.CheckBackupDirectory(&a.cfg, path, a.linkedDirectories()) }
+	p.check = func(path string) error { return config.CheckBackupDirectory(&a.cfg, path, linkedDirectories(a)) }
 	p.save = func(paths []string) {
 		if err := a.dir.Write(file, strings.Join(paths, "\n")+"\n"); err != nil {
 			a.log.Warn("a backup target cannot be remembered", "err", err)
@@ -47,7 +47,7 @@ func (a *agent) loadBackupPaths(cfg backup.Config) *backupPaths {
 	return p
 }
 
-func (a *agent) linkedDirectories() (origins []string) {
+func linkedDirectories(a *agent) (origins []string) {
 	for _, p := range a.store.View().PersistentInstances() {
 		for _, link := range p.Links {
 			if _, _, isS3 := link.S3(); !isS3 {

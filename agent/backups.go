@@ -71,7 +71,7 @@ func (b *backups) close() {
 }
 
 // openBackups opens no connections, so an unreachable target cannot prevent a start.
-func (a *agent) openBackups(context.Context) error {
+func openBackups(_ context.Context, a *agent) error {
 	metrics, err := backup.NewMetrics(a.metrics)
 	if err != nil {
 		return err
@@ -83,7 +83,7 @@ func (a *agent) openBackups(context.Context) error {
 		return err
 	}
 	if a.cfg.Personal {
-		a.backups.paths = a.loadBackupPaths(cfg)
+		a.backups.paths = loadBackupPaths(a, cfg)
 	}
 	a.backups.doubts = a.clocks.Doubts
 	a.backups.links = func(id wire.FrameDBID) []string { return a.store.View().LinkFolders(id) }

@@ -17,7 +17,7 @@ import (
 	"github.com/framedb/framedb/internal/text/shell"
 )
 
-func (a *agent) openBuckets(context.Context) error {
+func openBuckets(_ context.Context, a *agent) error {
 	stores, err := buckets.NewStores(a.cfg.Stores)
 	if err != nil {
 		return err
@@ -28,7 +28,7 @@ func (a *agent) openBuckets(context.Context) error {
 		return err
 	}
 
-	cache, err := a.loadCache()
+	cache, err := loadCache(a)
 	if err != nil {
 		return err
 	}
@@ -39,7 +39,7 @@ func (a *agent) openBuckets(context.Context) error {
 		Password: a.password, Cache: cache, Stores: stores, Origins: origins, Logger: a.log,
 		HasDatabase: a.hasDatabase, Features: a.features(), Embedded: a.sqliteFiles.At, Alive: a.aliveOnceRegistered, Raft: a.store,
 		Deployment: a.store.Deployment, ReceiptsDir: a.dir.Join(datadir.ReceiptsDir), AddrFlag: personal.AddrFlag(a.cfg.Personal),
-		IsIdle: a.watchIdleDirectories().IsIdle,
+		IsIdle: watchIdleDirectories(a).IsIdle,
 		Catalogs: func(ctx context.Context, id wire.FrameDBID, f func(bodies.Catalog) error) error {
 			return a.objects.WithCatalog(ctx, id, f) // a.objects is set before the first call
 		},

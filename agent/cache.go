@@ -15,7 +15,7 @@ import (
 const cacheInterval = time.Second
 
 // loadCache returns nil if the cache's folder cannot be used, because the agent works without it.
-func (a *agent) loadCache() (*objectcache.Cache, error) {
+func loadCache(a *agent) (*objectcache.Cache, error) {
 	cache, err := objectcache.Load(objectcache.Config{
 		Dir: a.dir.Join(datadir.CacheDir), Limit: a.cfg.ObjectCache,
 		MinFree: max(config.StorageMinFreeOn(&a.cfg, a.cfg.DataDir), config.SpoolMinFree(&a.cfg)),
@@ -29,7 +29,7 @@ func (a *agent) loadCache() (*objectcache.Cache, error) {
 }
 
 // watchCache makes the cache give way to the other users of its disk, and to removed instances.
-func (a *agent) watchCache(context.Context) error {
+func watchCache(_ context.Context, a *agent) error {
 	a.runLoop("object cache", func(ctx context.Context) {
 		for retry.Sleep(ctx, retry.NextTick(cacheInterval)) {
 			a.buckets.Cache().Yield(0)

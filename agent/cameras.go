@@ -52,16 +52,16 @@ func recordURLFinding(in wire.IngestInput) wire.Finding {
 
 // strandedCameras returns the cameras whose node is dead or removed, by node. Only the first live
 // agent returns any, so that a sum over the agents counts each once, also without a leader.
-func (a *agent) strandedCameras() map[wire.NodeName][]*wire.Ingestion {
+func (n *nodeHealth) strandedCameras() map[wire.NodeName][]*wire.Ingestion {
 	alive := map[wire.NodeName]bool{}
-	for _, m := range a.members() {
-		if m.Alive && m.Name < a.node {
+	for _, m := range n.members() {
+		if m.Alive && m.Name < n.node {
 			return nil
 		}
 		alive[m.Name] = m.Alive
 	}
 
-	v := a.store.View()
+	v := n.store.View()
 	stranded := map[wire.NodeName][]*wire.Ingestion{}
 	for _, row := range v.Ingestions() {
 		if node := v.CameraNode(row); node != "" && !alive[node] {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"os"
 	"slices"
@@ -25,7 +26,7 @@ const (
 )
 
 // openClocks comes before all parts that delete by age.
-func (a *agent) openClocks(context.Context) error {
+func openClocks(_ context.Context, a *agent) error {
 	var lastSeen time.Time
 	if info, err := os.Stat(a.dir.Join(datadir.ClockFile)); err == nil {
 		lastSeen = info.ModTime()
@@ -36,43 +37,60 @@ func (a *agent) openClocks(context.Context) error {
 }
 
 // watchClocks compares this node's clock with the others, once the store knows them.
-func (a *agent) watchClocks(context.Context) error {
+func watchClocks(_ context.Context, a *agent) error {
 	a.runLoop("clocks", func(ctx context.Context) {
 		for ok := a.store.WaitReady(ctx) == nil; ok; ok = retry.Sleep(ctx, clockInterval) {
-			a.compareClocks(ctx)
+			a.clockCheck().compareClocks(ctx)
 		}
 	})
 	return nil
 }
 
-func (a *agent) compareClocks(ctx context.Context) {
-	readings := a.readClocks(ctx)
+func (a *agent) clockCheck() clockCheck {
+	return clockCheck{node: a.node, clocks: a.clocks, dir: a.dir, log: a.log, members: a.members, askReady: a.askReady}
+}
+
+// clockCheck compares a node's clock with those of the other agents.
+type clockCheck struct {
+	node     wire.NodeName
+	clocks   *clocks.Watch
+	dir      *datadir.Dir
+	log      *slog.Logger
+	members  func() []wire.Member
+	askReady func(ctx context.Context, addr string) (status int, header http.Header)
+}
+
+// findings reports the clocks that are in doubt.
+func (c clockCheck) findings() []wire.Finding { return clockFindings(c.node, c.clocks.Doubts()) }
+
+func (c clockCheck) compareClocks(ctx context.Context) {
+	readings := c.readClocks(ctx)
 	if ctx.Err() != nil {
 		return
 	}
 
-	a.clocks.SetPeers(readings)
-	if !a.clocks.TrustsOwn() {
-		a.log.Debug("nothing is deleted by age, because this node's clock is in doubt")
+	c.clocks.SetPeers(readings)
+	if !c.clocks.TrustsOwn() {
+		c.log.Debug("nothing is deleted by age, because this node's clock is in doubt")
 		return
 	}
 
 	// The file keeps its time while the clock is in doubt, so that a restart does not end a hold.
-	if err := os.WriteFile(a.dir.Join(datadir.ClockFile), nil, 0o600); err != nil {
-		a.log.Debug("the time cannot be noted in the data directory", "err", err)
+	if err := os.WriteFile(c.dir.Join(datadir.ClockFile), nil, 0o600); err != nil {
+		c.log.Debug("the time cannot be noted in the data directory", "err", err)
 	}
 }
 
 // readClocks takes the Date header of /readyz, which agents of all versions send.
-func (a *agent) readClocks(ctx context.Context) (readings []clocks.Reading) {
+func (c clockCheck) readClocks(ctx context.Context) (readings []clocks.Reading) {
 	ctx, cancel := context.WithTimeout(ctx, clocks.MaxLatency)
 	defer cancel()
 
 	var mu sync.Mutex
 	var asking sync.WaitGroup
-	for _, m := range witnesses(a.members(), a.node) {
+	for _, m := range witnesses(c.members(), c.node) {
 		asking.Go(func() {
-			status, header := a.askReady(ctx, m.Address)
+			status, header := c.askReady(ctx, m.Address)
 			date, err := http.ParseTime(header.Get("Date"))
 			if err != nil || (status != http.StatusOK && status != http.StatusServiceUnavailable) {
 				return
@@ -80,7 +98,7 @@ func (a *agent) readClocks(ctx context.Context) (readings []clocks.Reading) {
 
 			mu.Lock()
 			defer mu.Unlock()
-			readings = append(readings, a.clocks.Read(date))
+			readings = append(readings, c.clocks.Read(date))
 		})
 	}
 	asking.Wait()

@@ -52,8 +52,8 @@ func TestClockIsComparedWithTheLastRunAndWithOtherAgents(t *testing.T) {
 
 	expectAfterStart := func(when string, want bool) {
 		t.Helper()
-		agenttest.Must(t, a.openClocks(t.Context()))
-		a.compareClocks(t.Context())
+		agenttest.Must(t, openClocks(t.Context(), a))
+		a.clockCheck().compareClocks(t.Context())
 		if got := a.clocks.TrustsOwn(); got != want {
 			t.Errorf("%s: got trust %v, want %v", when, got, want)
 		}

@@ -1,8 +1,6 @@
 package agent
 
-import (
-	"testing"
-)
+import "testing"
 
 // A standalone agent listens on loopback, regardless of the address it advertises.
 func TestAnnouncedAddressFollowsBindAddress(t *testing.T) {

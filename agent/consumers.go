@@ -10,9 +10,9 @@ import (
 
 // openConsumers starts the hub that delivers frames to consumers. The hub stops after the
 // API, which holds the consumers' connections.
-func (a *agent) openConsumers(context.Context) error {
+func openConsumers(_ context.Context, a *agent) error {
 	pool := clusterpool.New(frames.Config{Password: a.password, Sentinels: a.sentinels, Logger: a.log}, nil)
-	a.local = a.newLocalReader()
+	a.local = newLocalReader(a)
 	a.consumers = groups.New(groups.Config{
 		Node: a.node, View: a.store.View, Path: pool.Get, Memory: a.frames, Logger: a.log, Registerer: a.metrics, Crashes: a.crashes,
 		ReadLocal: a.local.readForConsumer, Store: a.store, CatchUp: a.store.CatchUp, Demand: &a.demand, Features: a.features(),

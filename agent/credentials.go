@@ -10,7 +10,7 @@ import (
 	"github.com/framedb/framedb/httpapi"
 )
 
-func (a *agent) openCerts(context.Context) error {
+func openCerts(_ context.Context, a *agent) error {
 	if a.cfg.TLSCertFile == "" {
 		return nil
 	}
@@ -23,7 +23,7 @@ func (a *agent) openCerts(context.Context) error {
 	}, func() float64 { return float64(a.certs.Expires().Unix()) }))
 }
 
-func (a *agent) openTokens(context.Context) error {
+func openTokens(_ context.Context, a *agent) error {
 	var err error
 	if a.tokens, err = httpapi.OpenNarrowTokens(a.cfg.APITokensFile, a.cfg.NarrowTokensFile, a.log); a.tokens == nil {
 		return err

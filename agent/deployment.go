@@ -13,7 +13,7 @@ import (
 	"github.com/framedb/framedb/raftstore/peer"
 )
 
-func (a *agent) openStore(context.Context) error {
+func openStore(_ context.Context, a *agent) error {
 	tcp := a.network()
 	tcp.OnlyAgents = true
 	var network peer.Network = &tcp
@@ -26,17 +26,17 @@ func (a *agent) openStore(context.Context) error {
 		Advertise: announced(&a.cfg, a.cfg.RaftBind), Expect: a.cfg.Expect, MaxVoters: a.cfg.MaxVoters, Peers: a.peers, Namesakes: a.peers.namesakes, Network: network,
 		Tags: a.cfg.NodeTags, Logger: a.log, Registerer: a.metrics,
 
-		ClaimFounding: a.claimFounding(), HasClaimed: a.hasClaimed,
+		ClaimFounding: claimFounding(a), HasClaimed: a.hasClaimed,
 	})
 	if err != nil {
-		return a.explainPersonalLog(err)
+		return explainPersonalLog(a, err)
 	}
 	a.store = store
 	a.lifecycle.started("Raft store", func(context.Context) error { return store.Close() })
 	return nil
 }
 
-func (a *agent) openGossip(context.Context) error {
+func openGossip(_ context.Context, a *agent) error {
 	gossip, err := cluster.Open(cluster.Config{
 		Node: a.node, Label: a.cfg.GossipLabel, KeyFile: a.cfg.GossipKeyFile, Encryption: cluster.Encryption(a.cfg.GossipEncryption), Join: a.cfg.Join,
 		Bind: a.cfg.GossipBind, Advertise: announced(&a.cfg, a.cfg.GossipBind), Alone: a.cfg.Personal,
@@ -50,7 +50,7 @@ func (a *agent) openGossip(context.Context) error {
 	a.peers.follow(gossip)
 
 	stopProbing := a.startLoop("probes of missed agents", func(ctx context.Context) error {
-		a.probeMissed(ctx)
+		probeMissed(ctx, a)
 		return nil
 	})
 

@@ -11,7 +11,7 @@ import (
 )
 
 // meterDisks has a goroutine of its own, because counting the files of a large bucket takes long.
-func (a *agent) meterDisks(context.Context) error {
+func meterDisks(_ context.Context, a *agent) error {
 	a.meter = diskspace.New(diskspace.Config{
 		Dirs: map[string]diskspace.Kind{
 			filepath.Clean(a.cfg.BodiesDir):  diskspace.Objects,
@@ -38,13 +38,13 @@ type diskLimit func() (minFree int64, whyFull string)
 
 // storageLimit returns the limit of persistent instances on the disk of a directory.
 func (a *agent) storageLimit(dir string) diskLimit {
-	return a.limitOn(dir, config.StorageMinimumOn(&a.cfg, dir))
+	return limitOn(a, dir, config.StorageMinimumOn(&a.cfg, dir))
 }
 
 // spoolLimit returns the limit of the spool, and of the segments that wait.
-func (a *agent) spoolLimit() diskLimit { return a.limitOn(a.cfg.DataDir, config.SpoolMinimum(&a.cfg)) }
+func spoolLimit(a *agent) diskLimit { return limitOn(a, a.cfg.DataDir, config.SpoolMinimum(&a.cfg)) }
 
-func (a *agent) limitOn(dir string, minimum diskspace.Minimum) diskLimit {
+func limitOn(a *agent, dir string, minimum diskspace.Minimum) diskLimit {
 	disk := a.meter.Of(dir)
 	return func() (int64, string) { return disk.Limit(minimum) }
 }

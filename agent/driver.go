@@ -13,7 +13,7 @@ import (
 	"github.com/framedb/framedb/internal/replication/newest"
 )
 
-func (a *agent) openDriver(ctx context.Context) error {
+func openDriver(ctx context.Context, a *agent) error {
 	a.lifecycle.started("locks of folders", a.releaseFolders)
 
 	open := a.openProcesses

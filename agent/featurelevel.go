@@ -16,15 +16,15 @@ import (
 const featureLevelPause = time.Second
 
 // followFeatureLevel records this agent's feature level in the store once all agents have it.
-func (a *agent) followFeatureLevel(ctx context.Context) error {
-	if a.recordFeatureLevel(ctx) {
-		return a.keepFormat()
+func followFeatureLevel(ctx context.Context, a *agent) error {
+	if recordFeatureLevel(ctx, a) {
+		return keepFormat(a)
 	}
 
 	a.lifecycle.started("feature level", a.startLoop("feature level", func(ctx context.Context) error {
 		for retry.Sleep(ctx, featureLevelPause) {
-			if a.recordFeatureLevel(ctx) {
-				return a.keepFormat()
+			if recordFeatureLevel(ctx, a) {
+				return keepFormat(a)
 			}
 		}
 		return nil
@@ -35,7 +35,7 @@ func (a *agent) followFeatureLevel(ctx context.Context) error {
 
 // keepFormat notes the recorded level in the data directory, where an older agent sees it before it
 // opens anything. It fails if this agent is the older one, as when it joins a newer deployment.
-func (a *agent) keepFormat() error {
+func keepFormat(a *agent) error {
 	level := feature.Level(a.store.View().FeatureLevel())
 	format := feature.DataFormat(feature.Latest) + int(level-feature.Latest)
 
@@ -46,7 +46,7 @@ func (a *agent) keepFormat() error {
 }
 
 // recordFeatureLevel makes one attempt, and reports whether the level is recorded now.
-func (a *agent) recordFeatureLevel(ctx context.Context) bool {
+func recordFeatureLevel(ctx context.Context, a *agent) bool {
 	isRecorded := func() bool { return a.store.View().FeatureLevel() >= int(feature.Latest) }
 	isDue := func() bool { return len(a.agents().Below(feature.Latest, feature.Registered|feature.Running)) == 0 }
 	if isRecorded() || !isDue() {

@@ -47,7 +47,7 @@ func TestFeatureWaitsForAnAgentThatIsDownUntilItsLevelIsRecorded(t *testing.T) {
 	if got := a.features()(feature.Fleet); !slices.Equal(got, []wire.NodeName{"down"}) {
 		t.Errorf("got %v, want the agent that is down", got)
 	}
-	if a.recordFeatureLevel(t.Context()) {
+	if recordFeatureLevel(t.Context(), a) {
 		t.Error("got the level recorded, want it to wait for the agent that is down")
 	}
 
@@ -64,7 +64,7 @@ func TestFeatureLevelIsNotRecordedWhileAnOlderAgentJoins(t *testing.T) {
 	gossipAs(t, "joining", feature.Latest-1, "127.0.0.1:0", a.gossip.Addr())
 	polltest.Until(t, "gossip sees both agents", polltest.Holds(func() bool { return len(a.gossip.Members()) == 2 }))
 
-	if a.recordFeatureLevel(t.Context()) {
+	if recordFeatureLevel(t.Context(), a) {
 		t.Error("got the level recorded, want it to wait for the older agent")
 	}
 }

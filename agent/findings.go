@@ -6,15 +6,25 @@ import (
 	"slices"
 	"time"
 
+	"github.com/framedb/framedb/actors"
+	"github.com/framedb/framedb/actors/ingest"
 	"github.com/framedb/framedb/actors/instance"
 	"github.com/framedb/framedb/agent/internal/config"
+	"github.com/framedb/framedb/agent/internal/damage"
+	"github.com/framedb/framedb/agent/internal/datadir"
+	"github.com/framedb/framedb/agent/internal/sqlitedriver"
+	"github.com/framedb/framedb/client/certs"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/cluster"
+	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/process"
+	"github.com/framedb/framedb/internal/crashlog"
 	"github.com/framedb/framedb/internal/disk/freespace"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/fleet/placement"
+	"github.com/framedb/framedb/internal/storage/pool"
 	"github.com/framedb/framedb/internal/text/shell"
+	"github.com/framedb/framedb/raftstore"
 )
 
 const (
@@ -30,73 +40,109 @@ const (
 	renewBefore = 7 * 24 * time.Hour
 )
 
-// findings returns the problems that only this agent can see. Disk findings come first,
-// because a full disk causes most of the other problems.
-func (a *agent) findings() []wire.Finding {
-	list := slices.Concat(a.diskFindings(), a.addressFindings(), a.raftFindings(), missedByGossip(a.node, a.gossip.Members(), a.servers()), a.securityFindings())
-	list = slices.Concat(list, a.space.findings(), a.recorder.Findings(), a.connectionFindings(), a.damageFindings())
-	list = append(list, lossFindings(a.node, a.actors.DataLosses(), &a.outages, time.Now())...)
-	list = append(list, partialLossFindings(a.store.View().ClustersOwnedBy(a.node), time.Now())...)
-	list = append(list, setAsideFindings(a.node, a.dir.Join(""))...)
-	list = append(list, a.mappings.findings(a.store.View(), a.node)...)
-	list = append(list, clockFindings(a.node, a.clocks.Doubts())...)
-	list = append(list, a.mover.Findings()...)
-	list = append(list, a.tornBackupFindings()...)
-	list = append(list, a.versionFindings()...)
-	list = append(list, a.traitFindings()...)
-	list = append(list, a.unsaved.findings()...)
-	list = append(list, a.disks.findings()...)
-	list = append(list, maxMemoryFindings(a.store.View(), a.node)...)
-	list = append(list, a.overcommitFindings()...)
-	list = append(list, a.deadLetterFindings()...)
-	list = append(list, skippedSettingFindings(a.actors.SkippedSettings())...)
-	list = append(list, crashFindings(a.node, a.crashes.Recent())...)
-	inputs := a.ingest.intake.Inputs()
-	list = slices.Concat(list, cameraFindings(inputs), a.rawPixelFindings(a.store.View(), inputs, time.Now()))
-	list = append(list, strandedCameraFindings(a.strandedCameras())...)
-	if a.certs != nil {
-		list = append(list, certificateFindings(a.node, a.certs.Expires(), time.Now())...)
-		list = append(list, a.redisCertificateFindings(time.Now())...)
+// registry has the functions that report what only this agent can see. They must not block, and must be
+// safe for concurrent use.
+type registry struct{ reporters []func() []wire.Finding }
+
+// register adds reporters. All calls must precede the first call of Findings.
+func (r *registry) register(reporters ...func() []wire.Finding) {
+	r.reporters = append(r.reporters, reporters...)
+}
+
+// findings asks the reporters in the order of their registration.
+func (r *registry) findings() (list []wire.Finding) {
+	for _, report := range r.reporters {
+		list = append(list, report()...)
 	}
-	for _, problem := range a.ingest.degraded() {
-		list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: findings.Ingest, Node: a.node, What: problem,
+	return list
+}
+
+// nodeHealth derives findings from the agent's running parts. It is also the prometheus.Collector of the gauges
+// behind deploy/grafana/alerts.yaml. Neither sends requests.
+type nodeHealth struct {
+	node     wire.NodeName
+	cfg      *config.Config
+	dir      *datadir.Dir
+	store    *raftstore.Store
+	gossip   *cluster.Cluster
+	driver   deploy.Driver
+	objects  *pool.Pool
+	damaged  *damage.Objects
+	sqlite   *sqlitedriver.Driver
+	actors   *actors.Actors
+	outages  *placement.Outages
+	crashes  *crashlog.Log
+	ingest   *ingest.Service
+	pixels   *rawPixels
+	disks    *otherDisks
+	certs    *certs.Certs // nil without TLS
+	redisTLS *deploy.TLS  // nil without TLS
+
+	ready          func() error
+	members        func() []wire.Member
+	servers        func() []wire.RaftServer
+	inputs         func() []wire.IngestInput
+	ingestProblems func() []string
+
+	mappings mappingCheck
+}
+
+// machineFindings reports the node's disk and network. Disk findings come first,
+// because a full disk causes most of the other problems.
+func (n *nodeHealth) machineFindings() []wire.Finding {
+	return slices.Concat(n.diskFindings(), n.addressFindings(), n.raftFindings(), missedByGossip(n.node, n.gossip.Members(), n.servers()))
+}
+
+// dataFindings reports data that is lost, set aside or unusable.
+func (n *nodeHealth) dataFindings() []wire.Finding {
+	view, now := n.store.View(), time.Now()
+	return slices.Concat(lossFindings(n.node, n.actors.DataLosses(), n.outages, now), partialLossFindings(view.ClustersOwnedBy(n.node), now),
+		setAsideFindings(n.node, n.dir.Join("")), n.mappings.findings(view, n.node))
+}
+
+// workFindings reports what hinders the node's clusters, cameras and other inputs.
+func (n *nodeHealth) workFindings() []wire.Finding {
+	view, inputs, now := n.store.View(), n.inputs(), time.Now()
+	list := slices.Concat(maxMemoryFindings(view, n.node), overcommitFindings(view, n.node, n.driver), n.deadLetterFindings(),
+		skippedSettingFindings(n.actors.SkippedSettings()), crashFindings(n.node, n.crashes.Recent()),
+		cameraFindings(inputs), n.pixels.rawPixelFindings(view, inputs, now), strandedCameraFindings(n.strandedCameras()))
+
+	if n.certs != nil {
+		list = slices.Concat(list, certificateFindings(n.node, n.certs.Expires(), now), n.redisCertificateFindings(now))
+	}
+	for _, problem := range n.ingestProblems() {
+		list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: findings.Ingest, Node: n.node, What: problem,
 			Remedy: "Remove the cause. The agent retries by itself.", Command: "framedb ingest status"})
 	}
 	return list
 }
 
-func (a *agent) deadLetterFindings() []wire.Finding {
-	dir, frames := a.ingest.DeadLetters()
+func (n *nodeHealth) deadLetterFindings() []wire.Finding {
+	dir, frames := n.ingest.DeadLetters()
 	if frames == 0 {
 		return nil
 	}
-	return []wire.Finding{{Grade: wire.GradeWrong, Check: findings.Ingest, Node: a.node,
+	return []wire.Finding{{Grade: wire.GradeWrong, Check: findings.Ingest, Node: n.node,
 		What: fmt.Sprintf("node %s could not store %s: each is too large for its cluster's max_memory, or its key is taken in the new target",
-			a.node, findings.Count(frames, "acknowledged frame")),
+			n.node, findings.Count(frames, "acknowledged frame")),
 		Remedy:  "The dead-letter directory has their data. Send again what is still needed, and delete that directory.",
 		Command: shell.Join("ls", "-R", dir)}}
 }
 
-// diskSpace returns the available and total bytes of the data directory's file system.
-func (a *agent) diskSpace() (free, size uint64, known bool) {
-	disk, _ := freespace.Of(a.cfg.DataDir)
-	return uint64(disk.Free), uint64(disk.Size), disk.Size > 0
-}
-
 // diskFull reports whether the disk is full. It checks the free space as well as failed
 // writes, because writes to Raft's preallocated log can still succeed on a full disk.
-func (a *agent) diskFull() bool {
-	free, _, known := a.diskSpace()
-	return known && free < diskFullBelow || a.store.DiskFull() != nil
+func diskFull(dataDir string, store *raftstore.Store) bool {
+	disk, _ := freespace.Of(dataDir)
+	return disk.Free < diskFullBelow || store.DiskFull() != nil
 }
 
-func (a *agent) diskFindings() []wire.Finding {
-	f := wire.Finding{Check: findings.Disk, Node: a.node, Remedy: "Free some space on that file system, or raise the quota.", Command: shell.Join("df", "-h", a.cfg.DataDir)}
-	switch free, size, known := a.diskSpace(); {
-	case a.diskFull():
-		f.Grade, f.What = wire.GradeWrong, fmt.Sprintf("the disk of node %s is full: no space is left in %s", a.node, a.cfg.DataDir)
-	case known && free < min(diskLowBelow, size/100*diskLowPercent):
-		f.Grade, f.Notice, f.What = wire.GradeWarning, true, fmt.Sprintf("node %s has only %d MiB left in %s", a.node, free>>20, a.cfg.DataDir)
+func (n *nodeHealth) diskFindings() []wire.Finding {
+	f := wire.Finding{Check: findings.Disk, Node: n.node, Remedy: "Free some space on that file system, or raise the quota.", Command: shell.Join("df", "-h", n.cfg.DataDir)}
+	switch disk, _ := freespace.Of(n.cfg.DataDir); {
+	case diskFull(n.cfg.DataDir, n.store):
+		f.Grade, f.What = wire.GradeWrong, fmt.Sprintf("the disk of node %s is full: no space is left in %s", n.node, n.cfg.DataDir)
+	case disk.Free < min(diskLowBelow, disk.Size/100*diskLowPercent):
+		f.Grade, f.Notice, f.What = wire.GradeWarning, true, fmt.Sprintf("node %s has only %d MiB left in %s", n.node, disk.Free>>20, n.cfg.DataDir)
 	default:
 		return nil
 	}
@@ -105,25 +151,25 @@ func (a *agent) diskFindings() []wire.Finding {
 
 // addressFindings reports that the node has lost the address on which the agent and its
 // servers listen.
-func (a *agent) addressFindings() []wire.Finding {
-	if a.driver.Name() == config.KubernetesDriver || !process.AddressGone(a.cfg.Advertise) {
+func (n *nodeHealth) addressFindings() []wire.Finding {
+	if n.driver.Name() == config.KubernetesDriver || !process.AddressGone(n.cfg.Advertise) {
 		return nil
 	}
-	return []wire.Finding{{Grade: wire.GradeWrong, Check: findings.Members, Node: a.node,
-		What:    fmt.Sprintf("node %s no longer has its address %s, so nothing can reach its agent and its clusters", a.node, a.cfg.Advertise),
+	return []wire.Finding{{Grade: wire.GradeWrong, Check: findings.Members, Node: n.node,
+		What:    fmt.Sprintf("node %s no longer has its address %s, so nothing can reach its agent and its clusters", n.node, n.cfg.Advertise),
 		Remedy:  "Restore the address. Or put the new one in advertise, if that is set, and restart the agent: the clusters move there with their frames.",
 		Command: "systemctl restart framedb"}}
 }
 
 // connectionFindings reports the databases that have refused this agent a connection.
-func (a *agent) connectionFindings() (list []wire.Finding) {
-	for _, id := range a.objects.Refusing() {
-		if _, exists := a.store.View().Persistent(id); !exists {
+func (n *nodeHealth) connectionFindings() (list []wire.Finding) {
+	for _, id := range n.objects.Refusing() {
+		if _, exists := n.store.View().Persistent(id); !exists {
 			continue
 		}
 
-		list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: findings.FrameDBs, Node: a.node, Storage: id,
-			What:    fmt.Sprintf("persistent instance %s has recently refused node %s: too many connections", id, a.node),
+		list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: findings.FrameDBs, Node: n.node, Storage: id,
+			What:    fmt.Sprintf("persistent instance %s has recently refused node %s: too many connections", id, n.node),
 			Remedy:  "Raise the database's max_connections to eight for each agent and program, and max_prepared_stmt_count to 50 for each connection.",
 			Command: "framedb storage info " + string(id)})
 	}
@@ -141,26 +187,26 @@ func skippedSettingFindings(skipped map[wire.ClusterName][]string) (list []wire.
 	return list
 }
 
-func (a *agent) raftFindings() (list []wire.Finding) {
-	conflicts := a.store.Rivals()
-	if err := a.store.Problem(); err != nil {
-		conflicts = append(conflicts, fmt.Sprintf("node %s: %s", a.node, wire.AsError(err).Message))
+func (n *nodeHealth) raftFindings() (list []wire.Finding) {
+	conflicts := n.store.Rivals()
+	if err := n.store.Problem(); err != nil {
+		conflicts = append(conflicts, fmt.Sprintf("node %s: %s", n.node, wire.AsError(err).Message))
 	}
 	for _, conflict := range conflicts {
 		list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: findings.Raft, What: conflict,
 			Remedy: "Keep the old data directory until the agent has joined again.", Command: "framedb raft status"})
 	}
 
-	if reached, registered := a.store.Reach(); 2*reached < registered {
-		list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: findings.Raft, Node: a.node, Command: "framedb node list",
-			What:   fmt.Sprintf("the leader %s reaches only %d of %d agents, so it takes over no cluster and no camera: the others may still run them", a.node, reached, registered),
+	if reached, registered := n.store.Reach(); 2*reached < registered {
+		list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: findings.Raft, Node: n.node, Command: "framedb node list",
+			What:   fmt.Sprintf("the leader %s reaches only %d of %d agents, so it takes over no cluster and no camera: the others may still run them", n.node, reached, registered),
 			Remedy: "Repair the network, or start the agents that are down. Remove the nodes that are gone for good."})
 	}
 
-	lagging := a.store.Lagging()
+	lagging := n.store.Lagging()
 	for _, name := range slices.Sorted(maps.Keys(lagging)) {
 		list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: findings.Raft, Node: name, Command: "framedb raft status",
-			What:   fmt.Sprintf("agent %s hears the leader %s but is %.0f s behind it, so it serves old mappings", name, a.node, lagging[name].Seconds()),
+			What:   fmt.Sprintf("agent %s hears the leader %s but is %.0f s behind it, so it serves old mappings", name, n.node, lagging[name].Seconds()),
 			Remedy: "Check that large packets pass between the two nodes (MTU), and that the agent's disk works."})
 	}
 	return list

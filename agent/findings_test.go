@@ -12,7 +12,7 @@ import (
 
 func TestUnprotectedAPIRaisesNotice(t *testing.T) {
 	for listen, want := range map[string]int{"[::]:5000": 1, "192.0.2.1:5000": 1, "127.0.0.1:5000": 0, "[::1]:5000": 0} {
-		got := (&agent{cfg: Config{Listen: listen}}).securityFindings()
+		got := (securityCheck{cfg: &config.Config{Listen: listen}}).securityFindings()
 		if len(got) != want || want > 0 && !got[0].Notice {
 			t.Errorf("%s: %+v", listen, got)
 		}
@@ -42,7 +42,7 @@ func TestAgentReportsEffectivePasswordFile(t *testing.T) {
 
 func TestS3WithoutTokensRaisesNotice(t *testing.T) {
 	for listen, want := range map[string]int{"[::]:5003": 1, "127.0.0.1:5003": 0, "": 0} {
-		if got := (&agent{cfg: Config{Listen: "127.0.0.1:5000", S3Listen: listen}}).securityFindings(); len(got) != want {
+		if got := (securityCheck{cfg: &config.Config{Listen: "127.0.0.1:5000", S3Listen: listen}}).securityFindings(); len(got) != want {
 			t.Errorf("%s: %+v", listen, got)
 		}
 	}

@@ -37,7 +37,7 @@ var _ httpapi.Ingest = ingestAdapter{}
 // openIngest starts ingestion once the log is replayed; until then the store shows
 // outdated mappings. Ingestion stops after the API, which delivers most frames, and before
 // the connections that it writes to.
-func (a *agent) openIngest(context.Context) error {
+func openIngest(_ context.Context, a *agent) error {
 	a.ingest.node = a.node
 	a.ingest.memoryLimit = a.cfg.IngestMemoryBytes
 	a.ingest.features = a.features()
@@ -54,7 +54,7 @@ func (a *agent) openIngest(context.Context) error {
 	a.ingest.Service, err = ingest.New(ingest.Config{
 		Router: a.ingest.intake, Agent: a.node, SpoolDir: a.dir.Join(datadir.SpoolDir), Keeps: a.keepsDir,
 		MemoryBytes: a.cfg.IngestMemoryBytes, SpoolBytes: a.cfg.IngestSpoolBytes, SpoolAge: a.cfg.IngestSpoolAge,
-		SpoolDiskLimit: a.spoolLimit(), SyncEvery: a.cfg.IngestSyncEvery, SpillAfter: a.cfg.IngestSpillAfter,
+		SpoolDiskLimit: spoolLimit(a), SyncEvery: a.cfg.IngestSyncEvery, SpillAfter: a.cfg.IngestSpillAfter,
 		FlushFor: ingestFlush, Logger: a.log, Registerer: a.metrics,
 	})
 	if err != nil {

@@ -26,7 +26,7 @@ type installation struct {
 }
 
 // newInstallation returns nil for an agent that is standalone, or that runs outside a pod.
-func (a *agent) newInstallation(client kubernetes.Client) *installation {
+func newInstallation(a *agent, client kubernetes.Client) *installation {
 	if len(a.cfg.Join) == 0 || a.cfg.Kubeconfig != "" {
 		return nil
 	}
@@ -34,7 +34,7 @@ func (a *agent) newInstallation(client kubernetes.Client) *installation {
 }
 
 // claimFounding returns raftstore.Config.ClaimFounding.
-func (a *agent) claimFounding() func(context.Context, string, []wire.NodeName) error {
+func claimFounding(a *agent) func(context.Context, string, []wire.NodeName) error {
 	if a.installation == nil {
 		return nil
 	}
@@ -58,7 +58,7 @@ func (a *agent) hasClaimed(ctx context.Context, dataID string) bool {
 
 // recordDeployment tells the API server in the background when this agent belongs to a deployment.
 // It needs no leader, because a deployment without one must not be replaced either.
-func (a *agent) recordDeployment(context.Context) error {
+func recordDeployment(_ context.Context, a *agent) error {
 	if a.installation == nil {
 		return nil
 	}
@@ -66,7 +66,7 @@ func (a *agent) recordDeployment(context.Context) error {
 	a.runLoop("record of the deployment", func(ctx context.Context) {
 		for {
 			backoff := retry.NewBackoff(time.Second, recordInterval)
-			for !a.tryToRecordDeployment(ctx) && backoff.Sleep(ctx) {
+			for !tryToRecordDeployment(ctx, a) && backoff.Sleep(ctx) {
 			}
 			if !retry.Sleep(ctx, recordInterval) {
 				return
@@ -76,7 +76,7 @@ func (a *agent) recordDeployment(context.Context) error {
 	return nil
 }
 
-func (a *agent) tryToRecordDeployment(ctx context.Context) bool {
+func tryToRecordDeployment(ctx context.Context, a *agent) bool {
 	if a.store.Deployment() == "" {
 		return false
 	}
@@ -92,7 +92,7 @@ func (a *agent) tryToRecordDeployment(ctx context.Context) bool {
 }
 
 // addWhyNotFounding adds to the reason of a waiting agent why it founds no deployment itself.
-func (a *agent) addWhyNotFounding(ctx context.Context, reason string) string {
+func addWhyNotFounding(ctx context.Context, a *agent, reason string) string {
 	if a.installation == nil || a.store.Deployment() != "" {
 		return reason
 	}

@@ -56,7 +56,7 @@ func (a *agent) openKubernetes(ctx context.Context) error {
 			password, former, err = kubernetes.SharedPassword(ctx, client, a.cfg.Namespace, kept)
 			return password, err
 		}
-		if err := a.sharePassword(ctx, ask); err != nil {
+		if err := sharePassword(ctx, a, ask); err != nil {
 			return err
 		}
 	}
@@ -79,13 +79,13 @@ func (a *agent) openKubernetes(ctx context.Context) error {
 		return err
 	}
 	a.driver, a.storage, a.kube = driver, storage, driver
-	a.installation = a.newInstallation(client)
+	a.installation = newInstallation(a, client)
 	a.lifecycle.started("driver of persistent instances", storage.Close)
 	stopDriver := a.startLoop("socket directory", driver.Run)
 	a.lifecycle.started("kubernetes driver", func(stop context.Context) error {
 		return errors.Join(stopDriver(stop), driver.Close(stop))
 	})
-	return a.openPodDatabases()
+	return openPodDatabases(a)
 }
 
 // sharesPassword reports whether the password is in a Secret that the agents create, because no
@@ -96,7 +96,7 @@ func (a *agent) sharesPassword() bool {
 
 // sharePassword reads the deployment's password and caches it. The cache lets the agent
 // start while the API server is down, and recreate a deleted Secret.
-func (a *agent) sharePassword(ctx context.Context, ask func(ctx context.Context, kept string) (string, error)) error {
+func sharePassword(ctx context.Context, a *agent, ask func(ctx context.Context, kept string) (string, error)) error {
 	ctx, cancel := context.WithTimeout(ctx, secretTimeout)
 	defer cancel()
 	kept, keptErr := a.dir.StoredPassword(a.cfg.PasswordFile)
@@ -118,7 +118,7 @@ func (a *agent) sharePassword(ctx context.Context, ask func(ctx context.Context,
 
 // followLabel copies the node's label into the store, now and on every change, and keeps the
 // marks of the node's buckets. It passes the node's state on to followTraits. It marks the agent as ready before returning.
-func (a *agent) followLabel(ctx context.Context) error {
+func followLabel(ctx context.Context, a *agent) error {
 	defer a.registered.Store(true)
 	if a.kube == nil {
 		return nil
@@ -134,7 +134,7 @@ func (a *agent) followLabel(ctx context.Context) error {
 				return nil
 			}
 
-			err := a.setLabel(ctx, node.Tag())
+			err := setLabel(ctx, a, node.Tag())
 			if err == nil {
 				select {
 				case labeled <- struct{}{}:
@@ -156,7 +156,7 @@ func (a *agent) followLabel(ctx context.Context) error {
 }
 
 // setLabel proposes the label unless the store already has it.
-func (a *agent) setLabel(ctx context.Context, tag wire.NodeTag) error {
+func setLabel(ctx context.Context, a *agent, tag wire.NodeTag) error {
 	if now, ok := a.store.View().Node(a.node); ok && now.Label == tag {
 		return nil
 	}

@@ -126,7 +126,7 @@ func TestSharedPasswordSurvivesAPIServerOutage(t *testing.T) {
 		if !a.sharesPassword() {
 			t.Fatal("it is not shared")
 		}
-		err = a.sharePassword(t.Context(), ask)
+		err = sharePassword(t.Context(), a, ask)
 		return a.password, err
 	}
 	unavailable := func(context.Context, string) (string, error) { return "", wire.Errorf(wire.CodeUnavailable, "away") }

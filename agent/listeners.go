@@ -23,7 +23,7 @@ func (a *agent) network() certs.Network {
 
 // listen binds the addresses early, so that a second agent with the same addresses fails
 // before it changes anything. Requests wait in the backlog until serve is called.
-func (a *agent) listen(context.Context) error {
+func listen(_ context.Context, a *agent) error {
 	network := a.network()
 	network.Refusal = plainHTTP
 	tcp, err := network.Listen(a.cfg.Listen)

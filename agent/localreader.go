@@ -34,7 +34,7 @@ type localReader struct {
 	outages    *outages
 }
 
-func (a *agent) newLocalReader() localReader {
+func newLocalReader(a *agent) localReader {
 	network := a.network()
 	passwords := func() []string { return append([]string{a.password}, a.acceptedPasswords().Admin...) }
 	return localReader{a, &http.Client{
@@ -98,7 +98,7 @@ func (r localReader) fetch(ctx context.Context, node *wire.Node, id, key string)
 	if res.StatusCode == http.StatusOK && res.ContentLength >= 0 && res.ContentLength <= wire.MaxFrame {
 		data := make([]byte, res.ContentLength)
 		n, err := io.ReadFull(res.Body, data)
-		r.agent.fetched.add(frame.Source(), int64(n), time.Now())
+		r.agent.pixels.fetched.add(frame.Source(), int64(n), time.Now())
 		return data, err
 	}
 	var failure wire.Failure

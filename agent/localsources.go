@@ -82,7 +82,7 @@ func (l localSources) Cluster(name wire.ClusterName) (*frames.Cluster, error) {
 
 // Spilled counts a frame that found no room in shared memory.
 func (l localSources) Spilled(source wire.SourceID, bytes int64) {
-	l.agent.spilled.add(source, bytes, time.Now())
+	l.agent.pixels.spilled.add(source, bytes, time.Now())
 }
 
 // offerFrame is httpapi.Config.Offer.

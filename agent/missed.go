@@ -50,20 +50,20 @@ func (m *missedAgents) isAlive(name wire.NodeName) bool {
 }
 
 // probeMissed keeps a.missed up to date until ctx ends.
-func (a *agent) probeMissed(ctx context.Context) {
+func probeMissed(ctx context.Context, a *agent) {
 	for retry.Sleep(ctx, retry.NextTick(missedInterval)) {
-		a.missed.note(a.askMissed(ctx))
+		a.missed.note(askMissed(ctx, a))
 	}
 }
 
-func (a *agent) askMissed(ctx context.Context) map[wire.NodeName]bool {
+func askMissed(ctx context.Context, a *agent) map[wire.NodeName]bool {
 	ctx, cancel := context.WithTimeout(ctx, missedInterval)
 	defer cancel()
 
 	var mu sync.Mutex
 	var asking sync.WaitGroup
 	answered := map[wire.NodeName]bool{}
-	for _, name := range a.lostByGossip() {
+	for _, name := range lostByGossip(a) {
 		asking.Go(func() {
 			answers := a.store.Answers(ctx, name)
 
@@ -77,7 +77,7 @@ func (a *agent) askMissed(ctx context.Context) map[wire.NodeName]bool {
 }
 
 // lostByGossip returns the registered agents that gossip considers dead, or has not seen since this one started.
-func (a *agent) lostByGossip() (lost []wire.NodeName) {
+func lostByGossip(a *agent) (lost []wire.NodeName) {
 	alive := map[wire.NodeName]bool{a.node: true}
 	for _, m := range a.gossip.Members() {
 		if m.Alive {

@@ -34,7 +34,7 @@ func TestMissedAgentIsAskedAlthoughGossipHasNeverSeenIt(t *testing.T) {
 		agenttest.Must(t, err)
 	}
 
-	if got, want := fmt.Sprint(a.askMissed(t.Context())), "map[unseen:false]"; got != want {
+	if got, want := fmt.Sprint(askMissed(t.Context(), a)), "map[unseen:false]"; got != want {
 		t.Errorf("got the answers %s, want %s", got, want)
 	}
 }

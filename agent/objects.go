@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"math"
-	"slices"
 
 	"github.com/framedb/framedb/actors/sweep"
 	"github.com/framedb/framedb/client/wire"
@@ -17,7 +16,7 @@ func (a *agent) locator() pool.Locator {
 }
 
 // openObjects creates the pool, which opens each instance on first use.
-func (a *agent) openObjects(context.Context) error {
+func openObjects(_ context.Context, a *agent) error {
 	maxOpen := 0
 	if a.cfg.Personal {
 		maxOpen = math.MaxInt // each directory is an instance, and holds no connection to a server
@@ -41,11 +40,10 @@ func (a *agent) openObjects(context.Context) error {
 }
 
 // damageFindings leaves each bucket to its owner, which knows the damage from the database.
-func (a *agent) damageFindings() []wire.Finding {
-	list := a.damaged.Findings(func(id wire.FrameDBID) bool {
-		p, exists := a.store.View().Persistent(id)
+func (n *nodeHealth) damageFindings() []wire.Finding {
+	list := n.damaged.Findings(func(id wire.FrameDBID) bool {
+		p, exists := n.store.View().Persistent(id)
 		return exists && p.Bodies == nil
 	})
-	list = append(list, a.sqlite.Findings(a.store.View().PersistentInstances())...)
-	return slices.Concat(list, a.bucketMonitor.Findings(), a.buckets.Links().Findings())
+	return append(list, n.sqlite.Findings(n.store.View().PersistentInstances())...)
 }

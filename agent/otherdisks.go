@@ -39,7 +39,7 @@ type otherDisks struct {
 	refusal error                      // guarded by mu; of checkBodies
 }
 
-func (a *agent) watchOtherDisks(context.Context) error {
+func watchOtherDisks(_ context.Context, a *agent) error {
 	a.disks = &otherDisks{node: a.node, dataDir: a.cfg.DataDir, checkBodies: a.buckets.CheckWritable}
 	a.disks.paths = func() []string {
 		paths := []string{a.cfg.BodiesDir}

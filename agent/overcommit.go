@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -18,31 +19,30 @@ type residentDriver interface {
 
 // overcommitFindings compares all clusters of this node together with its memory. Each default
 // max_memory fits the node, but their sum need not.
-func (a *agent) overcommitFindings() []wire.Finding {
-	v := a.store.View()
-	self, registered := v.Node(a.node)
-	driver, isLocal := a.driver.(residentDriver)
+func overcommitFindings(v *state.View, node wire.NodeName, servers deploy.Driver) []wire.Finding {
+	self, registered := v.Node(node)
+	driver, isLocal := servers.(residentDriver)
 	if !registered || !isLocal || self.Memory == 0 {
 		return nil
 	}
-	clusters, limits := limitsOn(v, a.node)
+	clusters, limits := limitsOn(v, node)
 	if clusters == 0 {
 		return nil
 	}
 
 	var list []wire.Finding
 	if clusters > 1 && limits > self.Memory {
-		list = append(list, wire.Finding{Grade: wire.GradeWarning, Check: findings.Memory, Node: a.node, Notice: true,
+		list = append(list, wire.Finding{Grade: wire.GradeWarning, Check: findings.Memory, Node: node, Notice: true,
 			What: fmt.Sprintf("the max_memory of the members of %d clusters adds up to %d MiB on node %s, which has %d MiB",
-				clusters, limits>>20, a.node, self.Memory>>20),
+				clusters, limits>>20, node, self.Memory>>20),
 			Remedy:  "If they may fill at the same time, lower their limits, or the kernel kills a Redis.",
 			Command: "framedb cluster list"})
 	}
 
 	if used, err := driver.ResidentMemory(); err == nil && used > self.Memory/100*memoryLowPercent {
-		list = append(list, wire.Finding{Grade: wire.GradeWarning, Check: findings.Memory, Node: a.node,
+		list = append(list, wire.Finding{Grade: wire.GradeWarning, Check: findings.Memory, Node: node,
 			What: fmt.Sprintf("the clusters on node %s use %d MiB of its %d MiB: the kernel may soon kill a Redis",
-				a.node, used>>20, self.Memory>>20),
+				node, used>>20, self.Memory>>20),
 			Remedy:  "Delete frames or objects and lower the clusters' max_memory, or give the node more memory.",
 			Command: "framedb cluster list"})
 	}

@@ -18,13 +18,13 @@ func TestOvercommitWarnsWhenTheUseNearsTheNodesMemory(t *testing.T) {
 	a := newOwner(t, 16<<30, "noeviction")
 
 	a.driver = usingDriver{used: 12 << 30}
-	if got := a.overcommitFindings(); len(got) > 0 {
+	if got := overcommitFindings(a.store.View(), a.node, a.driver); len(got) > 0 {
 		t.Errorf("got %+v, want no finding", got)
 	}
 
 	a.driver = usingDriver{used: 13 << 30}
 	const want = "use 13312 MiB of its 16384 MiB"
-	if got := a.overcommitFindings(); len(got) != 1 || got[0].Notice || !strings.Contains(got[0].What, want) {
+	if got := overcommitFindings(a.store.View(), a.node, a.driver); len(got) != 1 || got[0].Notice || !strings.Contains(got[0].What, want) {
 		t.Errorf("got %+v, want a warning with %q", got, want)
 	}
 }

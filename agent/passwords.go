@@ -29,26 +29,26 @@ func (a *agent) acceptedPasswords() redisacl.Passwords {
 }
 
 // passwordFindings reports an invalid password file, or the next step of a rotation.
-func (a *agent) passwordFindings() []wire.Finding {
-	p, err := config.ReadPasswords(&a.cfg)
-	f := wire.Finding{Grade: wire.GradeWarning, Check: findings.Security, Node: a.node}
+func (s securityCheck) passwordFindings() []wire.Finding {
+	p, err := config.ReadPasswords(s.cfg)
+	f := wire.Finding{Grade: wire.GradeWarning, Check: findings.Security, Node: s.node}
 	switch {
 	case err != nil:
-		f.What = fmt.Sprintf("node %s keeps its previous Redis passwords: %v", a.node, err)
+		f.What = fmt.Sprintf("node %s keeps its previous Redis passwords: %v", s.node, err)
 		f.Remedy = "Correct the file. The agent reads it again within seconds."
 	case len(p.Admin) == 0:
 		return nil
-	case !slices.Contains(p.Admin, a.password):
-		f.What = fmt.Sprintf("node %s still uses and accepts a Redis password that was removed from its files", a.node)
+	case !slices.Contains(p.Admin, s.password):
+		f.What = fmt.Sprintf("node %s still uses and accepts a Redis password that was removed from its files", s.node)
 		f.Remedy = "Restart its agent. To avoid refused logins, keep that password in former_password_file on all nodes until all agents have restarted."
-	case p.Admin[0] != a.password:
+	case p.Admin[0] != s.password:
 		f.Notice = true
-		f.What = fmt.Sprintf("node %s still uses the former Redis password", a.node)
+		f.What = fmt.Sprintf("node %s still uses the former Redis password", s.node)
 		f.Remedy = "Restart its agent once all nodes have the new password."
 	case len(slices.Compact(p.Admin)) > 1:
 		f.Notice = true
-		f.What = fmt.Sprintf("node %s still accepts the former Redis password", a.node)
-		f.Remedy = fmt.Sprintf("Delete %s once all agents and applications use the new password.", a.cfg.FormerPasswordFile)
+		f.What = fmt.Sprintf("node %s still accepts the former Redis password", s.node)
+		f.Remedy = fmt.Sprintf("Delete %s once all agents and applications use the new password.", s.cfg.FormerPasswordFile)
 	default:
 		return nil
 	}

@@ -47,7 +47,7 @@ func TestFindingsFollowAPasswordChange(t *testing.T) {
 		{"new", "new", "", "", false},
 		{"old", "new", "", "removed from its files", false}, // the restart was skipped
 	} {
-		a := agent{password: tc.running, cfg: Config{PasswordFile: agenttest.File(t, tc.current), FormerPasswordFile: "/nonexistent"}}
+		a := securityCheck{password: tc.running, cfg: &config.Config{PasswordFile: agenttest.File(t, tc.current), FormerPasswordFile: "/nonexistent"}}
 		if tc.former != "" {
 			a.cfg.FormerPasswordFile = agenttest.File(t, tc.former)
 		}

@@ -18,7 +18,7 @@ import (
 )
 
 // newIdleness returns nil unless this is a personal agent.
-func (a *agent) newIdleness() *launcher.Idleness {
+func newIdleness(a *agent) *launcher.Idleness {
 	if !a.cfg.Personal {
 		return nil
 	}
@@ -38,7 +38,7 @@ func (a *agent) hasInputs() bool {
 }
 
 // exitWhenIdle ends a personal agent that nobody uses.
-func (a *agent) exitWhenIdle(context.Context) error {
+func exitWhenIdle(_ context.Context, a *agent) error {
 	if a.idleness == nil || config.ExtraOf(&a.cfg).Attached {
 		return nil
 	}
@@ -53,7 +53,7 @@ func (a *agent) exitWhenIdle(context.Context) error {
 }
 
 // watchIdleDirectories returns nil unless this is a personal agent.
-func (a *agent) watchIdleDirectories() *idledirs.Tracker {
+func watchIdleDirectories(a *agent) *idledirs.Tracker {
 	if !a.cfg.Personal {
 		return nil
 	}
@@ -78,7 +78,7 @@ type damagedLog interface {
 
 // explainPersonalLog replaces the remedy for a personal agent's damaged Raft log, which no other agent has a copy of.
 // It returns any other error as it is.
-func (a *agent) explainPersonalLog(err error) error {
+func explainPersonalLog(a *agent, err error) error {
 	damage, isDamaged := errors.AsType[damagedLog](err)
 	if !a.cfg.Personal || !isDamaged {
 		return err

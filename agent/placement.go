@@ -5,6 +5,7 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/disk/freespace"
 	"github.com/framedb/framedb/internal/fleet/placement"
 	"github.com/framedb/framedb/internal/frames/clusterpool"
 	"github.com/framedb/framedb/internal/retry"
@@ -14,7 +15,7 @@ import (
 )
 
 // openMover prepares the moves of placed sources. An actor runs them.
-func (a *agent) openMover(context.Context) error {
+func openMover(_ context.Context, a *agent) error {
 	pool := clusterpool.New(frames.Config{Password: a.password, Sentinels: a.sentinels, Logger: a.log}, nil)
 	a.mover = &placement.Mover{
 		Planner: placement.NewPlanner(a.driver.Name(), a.members, pool),
@@ -52,8 +53,8 @@ func (a agentCalls) Call(ctx context.Context, to wire.NodeName, request []byte) 
 
 // lacksSpace reports whether the disk is full, or too full to record a camera.
 func (a *agent) lacksSpace() bool {
-	free, _, known := a.diskSpace()
-	return a.diskFull() || (known && free < recording.MinFree)
+	disk, _ := freespace.Of(a.cfg.DataDir)
+	return diskFull(a.cfg.DataDir, a.store) || disk.Free < recording.MinFree
 }
 
 // seesPicture connects once to the camera of a source, and reports whether a whole picture arrives.
@@ -86,7 +87,7 @@ func (a *agent) seesPicture(ctx context.Context, source wire.SourceID) (sees boo
 }
 
 // registerMaxCameras registers the node again, with its max_cameras, once all agents know that field.
-func (a *agent) registerMaxCameras(context.Context) error {
+func registerMaxCameras(_ context.Context, a *agent) error {
 	if a.cfg.MaxCameras == 0 {
 		return nil
 	}

@@ -22,7 +22,7 @@ type podDatabases struct {
 	room int
 }
 
-func (a *agent) openPodDatabases() error {
+func openPodDatabases(a *agent) error {
 	cfg := a.processConfig()
 	cfg.StorageOnly, cfg.StopOnClose = true, true
 	cfg.SocketDir = "" // applications mount socket_dir, and need no database of a bucket

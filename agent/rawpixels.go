@@ -65,15 +65,23 @@ func (m *sourceMeter) advanceLocked(now time.Time) {
 	m.current = map[wire.SourceID]int64{}
 }
 
+// rawPixels watches what the raw frames of cameras cost a node.
+type rawPixels struct {
+	node       wire.NodeName
+	localLimit int64 // see wire.IngestStatus
+	// The pixels of local sources that came from other nodes, and that found no room here.
+	fetched, spilled sourceMeter
+}
+
 // rawPixelFindings reports where the raw pixels of cameras cost this node more than they save.
-func (a *agent) rawPixelFindings(v *state.View, inputs []wire.IngestInput, now time.Time) (list []wire.Finding) {
-	if source, rate := largestRawCamera(v, a.fetched.rates(now)); rate > maxCrossing {
-		list = append(list, a.rawPixelNotice(source, "Run their consumers on the cameras' nodes",
-			fmt.Sprintf("node %s reads %.0f MB/s of raw pixels from other nodes, most of them from camera %s", a.node, rate/1e6, source)))
+func (r *rawPixels) rawPixelFindings(v *state.View, inputs []wire.IngestInput, now time.Time) (list []wire.Finding) {
+	if source, rate := largestRawCamera(v, r.fetched.rates(now)); rate > maxCrossing {
+		list = append(list, r.rawPixelNotice(source, "Run their consumers on the cameras' nodes",
+			fmt.Sprintf("node %s reads %.0f MB/s of raw pixels from other nodes, most of them from camera %s", r.node, rate/1e6, source)))
 	}
-	if source, rate := largestRawCamera(v, a.spilled.rates(now)); rate > 0 {
-		list = append(list, a.rawPixelNotice(source, "Raise shared_memory_bytes or lower the groups' keep_last",
-			fmt.Sprintf("raw frames of camera %s spill into Redis, because the shared memory of node %s is full", source, a.node)))
+	if source, rate := largestRawCamera(v, r.spilled.rates(now)); rate > 0 {
+		list = append(list, r.rawPixelNotice(source, "Raise shared_memory_bytes or lower the groups' keep_last",
+			fmt.Sprintf("raw frames of camera %s spill into Redis, because the shared memory of node %s is full", source, r.node)))
 	}
 
 	groups := v.Groups()
@@ -91,9 +99,9 @@ func (a *agent) rawPixelFindings(v *state.View, inputs []wire.IngestInput, now t
 		}
 
 		source, bytes := largestRawCamera(v, backlog)
-		if room, limited := a.roomFor(v, backlog); limited && bytes > float64(room) {
-			f := a.rawPixelNotice(source, "Lower its keep_last", fmt.Sprintf(
-				"the keep_last %d of group %s cannot fit: the raw frames of its cameras on node %s would take %.0f MiB, and there are %d MiB", g.KeepLast, g.Name, a.node, bytes/(1<<20), room>>20))
+		if room, limited := r.roomFor(v, backlog); limited && bytes > float64(room) {
+			f := r.rawPixelNotice(source, "Lower its keep_last", fmt.Sprintf(
+				"the keep_last %d of group %s cannot fit: the raw frames of its cameras on node %s would take %.0f MiB, and there are %d MiB", g.KeepLast, g.Name, r.node, bytes/(1<<20), room>>20))
 			f.Group = g.Name
 			list = append(list, f)
 		}
@@ -101,8 +109,8 @@ func (a *agent) rawPixelFindings(v *state.View, inputs []wire.IngestInput, now t
 	return list
 }
 
-func (a *agent) rawPixelNotice(source wire.SourceID, remedy, what string) wire.Finding {
-	return wire.Finding{Grade: wire.GradeWarning, Notice: true, Check: findings.Ingest, Node: a.node, Source: source, What: what,
+func (r *rawPixels) rawPixelNotice(source wire.SourceID, remedy, what string) wire.Finding {
+	return wire.Finding{Grade: wire.GradeWarning, Notice: true, Check: findings.Ingest, Node: r.node, Source: source, What: what,
 		Remedy: remedy + ", or give the camera smaller --sizes or JPEGs.", Command: fmt.Sprintf("framedb camera update %s --pixels jpeg", source)}
 }
 
@@ -136,13 +144,13 @@ func readsCamera(v *state.View, g *state.Group, stages []*state.Group, camera wi
 
 // roomFor returns the memory that the frames of some sources can take: that of their clusters, and
 // this node's shared memory if one is local.
-func (a *agent) roomFor(v *state.View, sources map[wire.SourceID]float64) (room int64, limited bool) {
+func (r *rawPixels) roomFor(v *state.View, sources map[wire.SourceID]float64) (room int64, limited bool) {
 	clusters := map[wire.ClusterName]bool{}
 	for source := range sources {
 		for _, m := range v.MappingsOf(source) {
 			clusters[m.Cluster] = true
 			if metadata.IsLocal(m.Metadata) {
-				room = a.ingest.localLimit
+				room = r.localLimit
 			}
 		}
 	}

@@ -14,7 +14,7 @@ func TestRawPixelsFromOtherNodesGetANotice(t *testing.T) {
 	entry, _ := state.Encode(state.PutIngestion{Source: "gate", Spec: spec}, "", now)
 	store.Apply(1, entry)
 
-	var a agent
+	var a rawPixels
 	for _, c := range []struct {
 		perSecond int64
 		notices   int

@@ -17,10 +17,10 @@ const recorderFlush = 2 * time.Second
 
 // openRecorder comes before ingestion, so that the last segments of its cameras are uploaded
 // at shutdown.
-func (a *agent) openRecorder(context.Context) error {
+func openRecorder(_ context.Context, a *agent) error {
 	pool := clusterpool.New(frames.Config{Password: a.password, Sentinels: a.sentinels, Logger: a.log}, nil)
 	a.recorder = recorder.New(recorder.Config{
-		Node: a.node, Dir: a.dir.Join(datadir.RecordingDir), DiskLimit: a.spoolLimit(), View: a.store.View, Store: a.objects.Store,
+		Node: a.node, Dir: a.dir.Join(datadir.RecordingDir), DiskLimit: spoolLimit(a), View: a.store.View, Store: a.objects.Store,
 		Alive: a.alive, Logger: a.log, Registerer: a.metrics, Crashes: a.crashes, Clocks: a.clocks,
 		Cluster: func(name wire.ClusterName) (*frames.Cluster, error) { return pool.Get(a.store.View(), name) },
 		Usage: func(ctx context.Context, p *wire.PersistentInstance) (float64, float64, error) {

@@ -14,7 +14,7 @@ import (
 
 // openRedisTLS prepares TLS for Redis and Sentinel. Every agent with TLS can connect to such
 // servers, but only one with a certificate for Redis can run them.
-func (a *agent) openRedisTLS(context.Context) (err error) {
+func openRedisTLS(_ context.Context, a *agent) (err error) {
 	if a.certs == nil {
 		return nil
 	}
@@ -39,9 +39,9 @@ func (a *agent) tlsState(name wire.ClusterName) wire.TLSState {
 }
 
 // redisCertificateFindings warns before the certificate for Redis expires.
-func (a *agent) redisCertificateFindings(now time.Time) []wire.Finding {
-	if a.redisTLS == nil || a.redisTLS.Certificate == nil {
+func (n *nodeHealth) redisCertificateFindings(now time.Time) []wire.Finding {
+	if n.redisTLS == nil || n.redisTLS.Certificate == nil {
 		return nil
 	}
-	return expiryFindings(a.node, "Redis certificate", certs.RedisCertField+" and "+certs.RedisKeyField, a.redisTLS.Certificate.Expires(), now)
+	return expiryFindings(n.node, "Redis certificate", certs.RedisCertField+" and "+certs.RedisKeyField, n.redisTLS.Certificate.Expires(), now)
 }

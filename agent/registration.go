@@ -24,15 +24,15 @@ const (
 
 // register records this node in the store once there is a leader. Until then the API
 // responds, but /readyz fails.
-func (a *agent) register(ctx context.Context) error {
+func register(ctx context.Context, a *agent) error {
 	for _, note := range config.ExtraOf(&a.cfg).Notes {
 		a.log.Warn(note)
 	}
-	if err := a.awaitJoin(ctx); err != nil {
+	if err := awaitJoin(ctx, a); err != nil {
 		return err
 	}
 	// This comes first, so that a new deployment has its level when its agents are ready.
-	if err := a.followFeatureLevel(ctx); err != nil {
+	if err := followFeatureLevel(ctx, a); err != nil {
 		return err
 	}
 	memory := int64(0)
@@ -56,7 +56,7 @@ func (a *agent) propose(ctx context.Context, memory int64) error {
 		if err := a.store.WaitReady(ctx); err != nil {
 			return err
 		}
-		self.Node.Tags = a.nodeTags()
+		self.Node.Tags = nodeTags(a)
 		if a.store.View().HasFleet() {
 			self.Node.MaxCameras = a.cfg.MaxCameras
 		}
@@ -88,7 +88,7 @@ func (a *agent) propose(ctx context.Context, memory int64) error {
 
 // nodeTags returns the configured tags. A tag that earlier versions parsed as a number
 // keeps its former spelling while clusters use it.
-func (a *agent) nodeTags() (tags []wire.NodeTag) {
+func nodeTags(a *agent) (tags []wire.NodeTag) {
 	view := a.store.View()
 	for _, tag := range a.cfg.NodeTags {
 		before, changed := config.FormerTag(&a.cfg, tag)

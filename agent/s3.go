@@ -12,7 +12,7 @@ const plainS3 = "HTTP/1.1 400 Bad Request\r\nContent-Type: application/xml\r\nCo
 	"<Error><Code>InvalidRequest</Code><Message>this agent speaks TLS: use https://, and set AWS_CA_BUNDLE to its CA file</Message></Error>\n"
 
 // listenS3 binds the address of the S3 endpoint, if there is one.
-func (a *agent) listenS3(context.Context) error {
+func listenS3(_ context.Context, a *agent) error {
 	if a.cfg.S3Listen == "" {
 		return nil
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 )
 
@@ -15,7 +16,7 @@ func TestTokensFileThatWasReplacedBehindItsMountIsReported(t *testing.T) {
 	defer file.Close()
 
 	// Like a mount, this path leads to the file whatever becomes of its name.
-	a := &agent{cfg: Config{APITokensFile: fmt.Sprint("/proc/self/fd/", file.Fd())}}
+	a := securityCheck{cfg: &config.Config{APITokensFile: fmt.Sprint("/proc/self/fd/", file.Fd())}}
 	if got := a.securityFindings(); len(got) > 0 {
 		t.Errorf("got %+v, want no finding", got)
 	}

@@ -11,7 +11,7 @@ import (
 
 // openFrameCache lets local programs read frames from shared memory. If shared memory is
 // unavailable, the agent still starts and programs read from Redis.
-func (a *agent) openFrameCache(context.Context) error {
+func openFrameCache(_ context.Context, a *agent) error {
 	limit := sharedMemoryLimit(a.cfg.SharedMemoryBytes, memoryLimits())
 	if limit == 0 {
 		a.log.Info("no shared memory for frames: programs read them from Redis", "shared_memory_bytes", a.cfg.SharedMemoryBytes)

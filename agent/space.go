@@ -61,7 +61,7 @@ type spaceMonitor struct {
 	latest []wire.Finding // guarded by mu
 }
 
-func (a *agent) watchSpace(context.Context) error {
+func watchSpace(_ context.Context, a *agent) error {
 	a.space = &spaceMonitor{node: a.node, dir: a.dir.Join(datadir.StorageDir), limitOn: a.storageLimit, view: a.store.View, objects: a.objects, log: a.log, trims: a.recorder.Trims,
 		locator: a.locator(), buckets: a.buckets, local: a.storage.StorageNodeBound()}
 	a.runLoop("disk space", func(ctx context.Context) {

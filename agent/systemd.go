@@ -9,7 +9,7 @@ import (
 
 // notifySystemd tells a service of Type=notify that the agent has started. It does not wait for a
 // leader: servers are started one after the other, and the first one cannot have a leader yet.
-func (a *agent) notifySystemd(context.Context) error {
+func notifySystemd(_ context.Context, a *agent) error {
 	socket := config.ExtraOf(&a.cfg).NotifySocket
 	if socket == "" {
 		return nil

@@ -70,7 +70,7 @@ func (o *ownNode) untilChange(ctx context.Context) (context.Context, context.Can
 
 // readOwnNode reads the agent's Node before the agent registers, so that a spot node never counts
 // as permanent. The agent starts without it too.
-func (a *agent) readOwnNode(ctx context.Context) error {
+func readOwnNode(ctx context.Context, a *agent) error {
 	if a.kube == nil {
 		return nil
 	}
@@ -111,7 +111,7 @@ func (a *agent) traits(registered *wire.Node) traits {
 }
 
 // isRegistrationStale reports whether this agent must register again.
-func (a *agent) isRegistrationStale(v *state.View) bool {
+func isRegistrationStale(a *agent, v *state.View) bool {
 	if !v.HasCloud() {
 		return false
 	}
@@ -126,21 +126,21 @@ func (a *agent) isRegistrationStale(v *state.View) bool {
 }
 
 // followTraits registers the node again when its traits change, and when all agents first know them.
-func (a *agent) followTraits(context.Context) error {
+func followTraits(_ context.Context, a *agent) error {
 	a.runLoop("registration of the node's traits", func(ctx context.Context) {
 		for ctx.Err() == nil {
-			a.syncTraits(ctx)
+			syncTraits(ctx, a)
 		}
 	})
 	return nil
 }
 
 // syncTraits renews a stale registration, or else waits until it may have become stale.
-func (a *agent) syncTraits(ctx context.Context) {
+func syncTraits(ctx context.Context, a *agent) {
 	unchanged, release := a.ownNode.untilChange(ctx)
 	defer release()
 
-	if v := a.store.View(); !a.isRegistrationStale(v) {
+	if v := a.store.View(); !isRegistrationStale(a, v) {
 		_ = v.Changed(unchanged)
 		return
 	}
@@ -152,7 +152,7 @@ func (a *agent) syncTraits(ctx context.Context) {
 }
 
 // sweepDeletedNodes forgets the agents whose Nodes are deleted, whenever this agent is the leader.
-func (a *agent) sweepDeletedNodes(context.Context) error {
+func sweepDeletedNodes(_ context.Context, a *agent) error {
 	if a.kube == nil {
 		return nil
 	}

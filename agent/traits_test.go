@@ -47,7 +47,7 @@ func TestRegistrationFollowsTheNode(t *testing.T) {
 	agenttest.Must(t, a.propose(t.Context(), 0))
 	await(traits{})
 
-	agenttest.Must(t, a.followTraits(context.Background()))
+	agenttest.Must(t, followTraits(context.Background(), a))
 	t.Cleanup(func() { agenttest.Must(t, a.lifecycle.stop()) })
 	propose(state.RecordFeatureLevel{Level: state.CloudLevel})
 	await(traits{ephemeral: true})

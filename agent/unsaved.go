@@ -11,6 +11,7 @@ import (
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/storage/backup"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/internal/text/shell"
@@ -33,11 +34,19 @@ type unsavedResults struct {
 	node     wire.NodeName
 	view     func() *state.View
 	catalogs bodies.Catalogs
-	backups  *backups
+	backups  backupTargets
 	buckets  *buckets.Service
+	// takesPaths is true if any directory can be a target, as on a personal agent.
+	takesPaths bool
 
 	mu       sync.Mutex
 	verdicts map[wire.FrameDBID]backupVerdict // guarded by mu; replaced, never changed
+}
+
+// backupTargets are the agent's places for backups.
+type backupTargets interface {
+	Targets() []wire.BackupTarget
+	Repository(wire.BackupTargetName) (*backup.Repository, error)
 }
 
 // backupVerdict is what the targets have said about a bucket with many results.
@@ -140,7 +149,7 @@ func (u *unsavedResults) finding(id wire.FrameDBID) wire.Finding {
 	f := wire.Finding{Grade: wire.GradeWarning, Check: findings.Backups, Notice: true, Storage: id,
 		What: fmt.Sprintf("bucket %s has %d or more results and no backup, so one bad disk would lose them", id, manyResults)}
 
-	if u.backups.paths != nil {
+	if u.takesPaths {
 		f.Remedy = "Prepare a directory on another disk with framedb backup init DIRECTORY, and back the bucket up there."
 		f.Command = shell.Join("framedb", "backup", "create", string(id), "--target", "DIRECTORY")
 		return f

@@ -25,10 +25,10 @@ const (
 
 // awaitJoin waits until the store is ready. Meanwhile the log and /readyz say why it
 // is not.
-func (a *agent) awaitJoin(ctx context.Context) error {
+func awaitJoin(ctx context.Context, a *agent) error {
 	explaining, stop := context.WithCancel(ctx)
 	done := a.background("join diagnosis", func() error {
-		a.explainWaiting(explaining)
+		explainWaiting(explaining, a)
 		return nil
 	})
 	err := a.store.WaitReady(ctx)
@@ -38,10 +38,10 @@ func (a *agent) awaitJoin(ctx context.Context) error {
 	return err
 }
 
-func (a *agent) explainWaiting(ctx context.Context) {
+func explainWaiting(ctx context.Context, a *agent) {
 	var logged time.Time
 	for retry.Sleep(ctx, explainInterval) {
-		reason := a.addWhyNotFounding(ctx, a.whyWaiting(ctx))
+		reason := addWhyNotFounding(ctx, a, whyWaiting(ctx, a))
 		if ctx.Err() != nil {
 			return
 		}
@@ -54,7 +54,7 @@ func (a *agent) explainWaiting(ctx context.Context) {
 
 // whyWaiting explains why the agent is not ready. It checks the steps of joining in order:
 // finding agents through gossip, connecting to them, and having enough of them.
-func (a *agent) whyWaiting(ctx context.Context) string {
+func whyWaiting(ctx context.Context, a *agent) string {
 	if err := a.store.Problem(); err != nil {
 		return wire.AsError(err).Message
 	}
