@@ -23,6 +23,7 @@ import (
 	"github.com/framedb/framedb/agent/internal/damage"
 	"github.com/framedb/framedb/agent/internal/datadir"
 	"github.com/framedb/framedb/agent/internal/diskspace"
+	"github.com/framedb/framedb/agent/internal/health"
 	"github.com/framedb/framedb/agent/internal/launcher"
 	"github.com/framedb/framedb/agent/internal/sqlitedriver"
 	"github.com/framedb/framedb/client/certs"
@@ -87,11 +88,11 @@ type agent struct {
 	sqlite        *sqlitedriver.Driver // is storage, or the driver of inPod
 	sqliteFiles   sqlitedb.Files
 
-	space     *spaceMonitor
+	space     *health.SpaceMonitor
 	meter     *diskspace.Meter
-	disks     *otherDisks
+	disks     *health.OtherDisks
 	backups   *backups
-	unsaved   *unsavedResults
+	unsaved   *health.UnsavedResults
 	ingest    ingestAdapter
 	frames    *framecache.Server // nil without shared memory
 	local     localReader
@@ -99,9 +100,9 @@ type agent struct {
 	consumers *groups.Hub
 	recorder  *recorder.Recorder
 	actors    *actors.Actors
-	health    registry
-	versions  versionCheck
-	pixels    rawPixels
+	health    health.Registry
+	versions  health.VersionCheck
+	pixels    health.RawPixels
 	mover     *placement.Mover
 	host      placement.Host
 	ownNode   ownNode

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net"
 	"time"
 
 	"github.com/framedb/framedb/agent/internal/config"
@@ -28,7 +29,7 @@ func serve(ctx context.Context, a *agent) error {
 		Socket: a.cfg.Socket, SocketDir: a.cfg.SocketDir, StartedAt: a.started,
 		Store: a.store, Raft: a.store, Sync: a.actors, Sentinels: a.sentinels, Objects: a.objects, Backups: a.backups, Ingest: a.ingest, Consumers: a.consumers, Groups: a.consumers, Counters: a.counters, Nodes: a.nodes(), Password: a.password, Tokens: a.tokens,
 		Unstored: a.recorder.Unstored, DiscardUnstored: a.recorder.Discard,
-		Members: a.members, Findings: a.health.findings, AuditFile: a.cfg.AuditFile, Ready: a.ready, Dial: network.Dial, PageHosts: a.cfg.PageHosts, FFmpeg: a.cfg.FFmpeg,
+		Members: a.members, Findings: a.health.Findings, AuditFile: a.cfg.AuditFile, Ready: a.ready, Dial: network.Dial, PageHosts: a.cfg.PageHosts, FFmpeg: a.cfg.FFmpeg,
 		S3URL: a.s3URL(), S3Domains: a.cfg.S3Domains, S3Origins: a.cfg.S3CORSOrigins,
 		OtherPasswords: func() []string { return a.acceptedPasswords().Admin },
 		Logger:         a.log, Gatherer: a.metrics, Registerer: a.metrics, Specs: specs{a}, CheckStorage: specs{a}.checkStorage,
@@ -89,4 +90,30 @@ func (a *agent) ready() error {
 		return e
 	}
 	return nil
+}
+
+// notifySystemd tells a service of Type=notify that the agent has started. It does not wait for a
+// leader: servers are started one after the other, and the first one cannot have a leader yet.
+func notifySystemd(_ context.Context, a *agent) error {
+	socket := config.ExtraOf(&a.cfg).NotifySocket
+	if socket == "" {
+		return nil
+	}
+
+	// The variable may be meant for a parent process, so a failure does not stop the agent.
+	if err := sendDatagram(socket, "READY=1"); err != nil {
+		a.log.Warn("cannot tell systemd that the agent has started", "err", err)
+	}
+	return nil
+}
+
+func sendDatagram(socket, message string) error {
+	conn, err := net.Dial("unixgram", socket)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+
+	_, err = conn.Write([]byte(message))
+	return err
 }

@@ -3,18 +3,23 @@ package agent
 import (
 	"cmp"
 	"context"
-	"fmt"
+	"errors"
+	"math"
+	"time"
 
+	"github.com/framedb/framedb/actors/sweep"
 	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/agent/internal/datadir"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
-	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/personal"
+	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/internal/storage/links"
-	"github.com/framedb/framedb/internal/text/shell"
+	"github.com/framedb/framedb/internal/storage/objectcache"
+	"github.com/framedb/framedb/internal/storage/pool"
 )
 
 func openBuckets(_ context.Context, a *agent) error {
@@ -86,39 +91,61 @@ func (a *agent) hasDatabase(ctx context.Context, id wire.FrameDBID, identity str
 	return seen.Data.Bucket == identity || seen.Data.Bucket == deploy.UnknownBucket, err
 }
 
-// measureBucket returns the findings of a bucket that this node owns, apart from those of its database's disk.
-func (s *spaceMonitor) measureBucket(ctx context.Context, p *wire.PersistentInstance) (found []wire.Finding, err error) {
-	if dir := s.buckets.Dir(p); dir != nil {
-		found = s.unwritable(p, dir.Path())
-		if room, err := dir.Room(); err == nil && room < minRoom {
-			found = append(found, wire.Finding{Grade: wire.GradeWrong, Check: findings.Disk, Node: s.node, Storage: p.ID,
-				What:   fmt.Sprintf("bucket %s refuses large objects: its disk on node %s is full, apart from storage_min_free", p.ID, s.node),
-				Remedy: s.fullDiskRemedy(p, dir.Path()), Command: shell.Join("df", "-h", dir.Path())})
-		}
+// cacheInterval is the pause between two looks at the cache's disk. The cache's headroom covers
+// what others write in that time.
+const cacheInterval = time.Second
+
+// loadCache returns nil if the cache's folder cannot be used, because the agent works without it.
+func loadCache(a *agent) (*objectcache.Cache, error) {
+	cache, err := objectcache.Load(objectcache.Config{
+		Dir: a.dir.Join(datadir.CacheDir), Limit: a.cfg.ObjectCache,
+		MinFree: max(config.StorageMinFreeOn(&a.cfg, a.cfg.DataDir), config.SpoolMinFree(&a.cfg)),
+	})
+	if err != nil {
+		a.log.Warn("objects are not cached", "err", err)
+		return nil, nil
 	}
 
-	limit := float64(buckets.Limit(p))
-	if limit == 0 || s.trims(p.ID) {
-		return found, nil
-	}
-
-	used, err := s.objects.Usage(ctx, p.ID)
-	if percent := 100 * float64(used) / limit; err == nil && percent > nearlyFull {
-		found = append(found, wire.Finding{Grade: wire.GradeWarning, Check: findings.Disk, Node: s.node, Storage: p.ID,
-			What:   fmt.Sprintf("bucket %s uses %.0f %% of its size of %s, beyond which it refuses puts", p.ID, percent, p.Bodies.Size),
-			Remedy: "Delete objects, or raise --size.", Command: findings.DoubleSize(p)})
-	}
-	return found, err
+	return cache, cache.Register(a.metrics)
 }
 
-// unwritable returns a finding if an instance cannot make files in its folder, although there may be space.
-func (s *spaceMonitor) unwritable(p *wire.PersistentInstance, folder string) []wire.Finding {
-	why, remedy := buckets.WhyUnwritable(folder)
-	if why == "" {
-		return nil
+// watchCache makes the cache give way to the other users of its disk, and to removed instances.
+func watchCache(_ context.Context, a *agent) error {
+	a.runLoop("object cache", func(ctx context.Context) {
+		for retry.Sleep(ctx, retry.NextTick(cacheInterval)) {
+			a.buckets.Cache().Yield(0)
+			if a.ready() == nil {
+				a.buckets.PruneCache()
+			}
+		}
+	})
+	return nil
+}
+
+func (a *agent) locator() pool.Locator {
+	return httpapi.Locator{Node: a.node, Password: a.password, View: a.store.View}
+}
+
+// openObjects creates the pool, which opens each instance on first use.
+func openObjects(_ context.Context, a *agent) error {
+	maxOpen := 0
+	if a.cfg.Personal {
+		maxOpen = math.MaxInt // each directory is an instance, and holds no connection to a server
 	}
 
-	return []wire.Finding{{Grade: wire.GradeWrong, Check: findings.Disk, Node: s.node, Storage: p.ID,
-		What:   fmt.Sprintf("%s cannot make new files, so puts fail: %s on node %s %s", findings.NameOf(p), folder, s.node, why),
-		Remedy: remedy, Command: shell.Join("df", "-i", folder)}}
+	a.objects = pool.New(pool.Config{
+		Locator: a.locator(), BucketOf: a.buckets.BucketOf, Embedded: a.sqliteFiles.At, ObserveObject: a.damaged.ObserveObject,
+		Sentinels: a.sentinels, Logger: a.log, MaxOpen: maxOpen,
+		// Keep stores open between sweeps, so that each sweep resumes where the last one ended.
+		IdleFor: 2 * sweep.DefaultEvery,
+	})
+
+	stopFollowing := a.startLoop("damaged objects", func(ctx context.Context) error {
+		a.damaged.Follow(ctx, a.objects.Store)
+		return nil
+	})
+	a.lifecycle.started("objects", func(stop context.Context) error {
+		return errors.Join(stopFollowing(stop), a.objects.Close())
+	})
+	return nil
 }

@@ -2,10 +2,12 @@ package agent
 
 import (
 	"context"
+	"path/filepath"
 	"slices"
 
 	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/agent/internal/datadir"
+	"github.com/framedb/framedb/agent/internal/sqlitedriver"
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/process"
@@ -85,4 +87,24 @@ func (a *agent) dataRecord(name wire.ClusterName) newest.Record {
 // isOnlyNode reports whether no other node has registered, so that no other machine needs a bucket's database.
 func (a *agent) isOnlyNode() bool {
 	return !slices.ContainsFunc(a.store.View().Nodes(), func(n *wire.Node) bool { return n.Name != a.node })
+}
+
+// addSQLite sets a.sqlite, which leaves all other databases to servers.
+func (a *agent) addSQLite(servers *process.Driver) error {
+	dir, err := filepath.Abs(a.cfg.BodiesDir)
+	if err != nil {
+		return err
+	}
+
+	a.sqlite = sqlitedriver.New(servers, sqlitedriver.Config{
+		Node: a.node, Dir: dir, Files: &a.sqliteFiles, Password: a.password, Logger: a.log,
+		IsPreferred: func() bool { return config.PrefersSQLite(&a.cfg, servers.HasMariaDB()) },
+		PrefersTiDB: a.cfg.TiDBServer != "" && a.cfg.Driver != config.KubernetesDriver,
+		IsShared:    func() bool { return len(a.store.View().Nodes()) > 1 },
+		Room: func() (int64, error) {
+			disk, err := a.space.Disk(dir)
+			return disk.Free - disk.MinFree, err
+		},
+	})
+	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/kubernetes"
 	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/internal/fleet/placement"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -205,4 +206,27 @@ func (k kubeNodes) PodsOn(ctx context.Context, name wire.NodeName) ([]httpapi.Ku
 
 func kubeNode(n kubernetes.Node) httpapi.KubeNode {
 	return httpapi.KubeNode{Name: n.Name, Tag: n.Tag(), Labels: n.Labels, Info: n.Info, Address: n.Address, Hostname: n.Hostname}
+}
+
+// podFleet implements kubernetes.Fleet. The drivers are built before the store, and call it only after that has opened.
+type podFleet struct{ agent *agent }
+
+func (f podFleet) NodesOf(tag wire.NodeTag) (names []wire.NodeName) {
+	for _, n := range f.agent.store.View().NodesWithTag(tag) {
+		if !n.Deleted {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+func (f podFleet) IsSingle(name wire.ClusterName) bool {
+	c, found := f.agent.store.View().Cluster(name)
+	return found && c.Replicas == 1
+}
+
+func (f podFleet) MustLeave(name wire.ClusterName, node wire.NodeName) bool {
+	view := f.agent.store.View()
+	c, found := view.Cluster(name)
+	return found && placement.PodMustLeave(view, c, node)
 }

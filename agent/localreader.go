@@ -98,7 +98,7 @@ func (r localReader) fetch(ctx context.Context, node *wire.Node, id, key string)
 	if res.StatusCode == http.StatusOK && res.ContentLength >= 0 && res.ContentLength <= wire.MaxFrame {
 		data := make([]byte, res.ContentLength)
 		n, err := io.ReadFull(res.Body, data)
-		r.agent.pixels.fetched.add(frame.Source(), int64(n), time.Now())
+		r.agent.pixels.Fetched.Add(frame.Source(), int64(n), time.Now())
 		return data, err
 	}
 	var failure wire.Failure

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/framedb/framedb/agent/internal/health"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/internal/feature"
@@ -56,7 +57,7 @@ func TestMaxMemoryFollowsItsNodeUnlessItWasSet(t *testing.T) {
 			t.Errorf("%s: got %+v and %+v, want a default of %d beside the limit that was set", step.desc, following.ClusterSpec, set.ClusterSpec, step.want)
 		}
 
-		got := maxMemoryFindings(store.View(), "n1")
+		got := health.MaxMemoryFindings(store.View(), "n1")
 		isReported := len(got) == 1 && strings.HasSuffix(got[0].Command, "update set --max-memory 128MiB")
 		if isReported != step.isReported || (!isReported && len(got) > 0) {
 			t.Errorf("%s: got %+v, want a finding: %v", step.desc, got, step.isReported)

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/cluster"
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -36,20 +35,5 @@ func TestMissedAgentIsAskedAlthoughGossipHasNeverSeenIt(t *testing.T) {
 
 	if got, want := fmt.Sprint(askMissed(t.Context(), a)), "map[unseen:false]"; got != want {
 		t.Errorf("got the answers %s, want %s", got, want)
-	}
-}
-
-func TestMissedAgentNamesItselfOnlyIfItMissesSeveral(t *testing.T) {
-	servers := []wire.RaftServer{{Name: "a", Alive: true}, {Name: "b", Alive: true}, {Name: "c", Alive: true}}
-	self := cluster.Member{Name: "a", Alive: true}
-
-	for want, members := range map[wire.NodeName][]cluster.Member{
-		"a": {self, {Name: "b"}, {Name: "c"}},
-		"b": {self, {Name: "b"}},
-		"c": {self, {Name: "b", Alive: true}, {Name: "c"}},
-	} {
-		if got := missedByGossip("a", members, servers); len(got) != 1 || got[0].Node != want {
-			t.Errorf("got %+v, want one finding about %s", got, want)
-		}
 	}
 }

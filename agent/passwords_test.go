@@ -3,7 +3,6 @@ package agent
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/framedb/framedb/agent/internal/config"
@@ -36,27 +35,10 @@ func TestPasswordFilesMayHaveAByteOrderMark(t *testing.T) {
 	}
 }
 
-func TestFindingsFollowAPasswordChange(t *testing.T) {
-	for _, tc := range []struct {
-		running, current, former, want string
-		notice                         bool
-	}{
-		{"old", "old", "old", "", false},
-		{"old", "new", "old", "still uses the former", true},
-		{"new", "new", "old", "still accepts the former", true},
-		{"new", "new", "", "", false},
-		{"old", "new", "", "removed from its files", false}, // the restart was skipped
-	} {
-		a := securityCheck{password: tc.running, cfg: &config.Config{PasswordFile: agenttest.File(t, tc.current), FormerPasswordFile: "/nonexistent"}}
-		if tc.former != "" {
-			a.cfg.FormerPasswordFile = agenttest.File(t, tc.former)
-		}
-		got := a.passwordFindings()
-		if tc.want == "" && len(got) == 0 {
-			continue
-		}
-		if tc.want == "" || len(got) != 1 || !strings.Contains(got[0].What, tc.want) || got[0].Notice != tc.notice {
-			t.Errorf("%+v: got %+v", tc, got)
-		}
+func TestAgentReportsEffectivePasswordFile(t *testing.T) {
+	configured, exported := agenttest.File(t, "one"), agenttest.File(t, "two")
+	cfg, err := Load(Command().Flags(), []string{"FRAMEDB_CONFIG=" + agenttest.File(t, "password_file: "+configured), "FRAMEDB_PASSWORD_FILE=" + exported})
+	if missing := agenttest.ContainsAll(fmt.Sprint(config.ExtraOf(&cfg).Notes), "uses "+exported, "ignores "+configured); err != nil || missing != nil {
+		t.Error(err, missing)
 	}
 }

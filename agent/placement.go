@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 
+	"github.com/framedb/framedb/agent/internal/health"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/disk/freespace"
@@ -54,7 +55,7 @@ func (a agentCalls) Call(ctx context.Context, to wire.NodeName, request []byte) 
 // lacksSpace reports whether the disk is full, or too full to record a camera.
 func (a *agent) lacksSpace() bool {
 	disk, _ := freespace.Of(a.cfg.DataDir)
-	return diskFull(a.cfg.DataDir, a.store) || disk.Free < recording.MinFree
+	return health.DiskFull(a.cfg.DataDir, a.store) || disk.Free < recording.MinFree
 }
 
 // seesPicture connects once to the camera of a source, and reports whether a whole picture arrives.

@@ -7,9 +7,11 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/agent/internal/config"
+	"github.com/framedb/framedb/agent/internal/health"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/process"
 	"github.com/framedb/framedb/internal/feature"
+	"github.com/framedb/framedb/internal/fleet/maxmemory"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -132,4 +134,52 @@ func (a *agent) nodeMemory() int64 {
 		memory = min(memory, memoryLimits().process)
 	}
 	return memory
+}
+
+// memoryNoise is the fraction of its memory, as a divisor, by which a node may differ between two boots.
+const memoryNoise = 64
+
+// followingMaxMemory returns the new default max_memory of the clusters on a node whose memory differs
+// from the registered one. Pods do not follow, because they have limits of their own, and would restart.
+func followingMaxMemory(v *state.View, self *wire.Node) map[wire.ClusterName]int64 {
+	before, registered := v.Node(self.Name)
+	if !registered || before.Memory == 0 || self.Memory == 0 || self.Driver == config.KubernetesDriver {
+		return nil
+	}
+
+	growth := self.Memory - before.Memory
+	if max(growth, -growth) < before.Memory/memoryNoise {
+		return nil
+	}
+
+	limits := map[wire.ClusterName]int64{}
+	for _, c := range v.Clusters() {
+		members := health.MembersOn(c, self.Name)
+		if !c.MaxMemoryDefault || members == 0 {
+			continue
+		}
+
+		// Redis evicts down to a lower limit at once, and nobody counts those frames. Only a kill is worse.
+		if growth < 0 && c.MaxMemoryPolicy != "noeviction" && c.MaxMemory <= self.Memory/2/members {
+			continue
+		}
+
+		// More memory must not lower a limit, though the tag may have got a smaller node meanwhile.
+		limit := maxmemory.Default(&c.ClusterSpec, possibleNodes(v, c, self))
+		if (growth > 0) == (limit > c.MaxMemory) {
+			limits[c.Name] = limit
+		}
+	}
+	return limits
+}
+
+// possibleNodes returns self, and the other nodes of known memory that may run the cluster.
+func possibleNodes(v *state.View, c *wire.Cluster, self *wire.Node) []*wire.Node {
+	nodes := []*wire.Node{self}
+	for _, n := range v.NodesWithTag(c.NodeTag) {
+		if c.Node == "" && n.Name != self.Name && n.Memory > 0 {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
 }

@@ -6,6 +6,8 @@ import (
 
 	"github.com/framedb/framedb/actors/storage"
 	"github.com/framedb/framedb/actors/sweep"
+	"github.com/framedb/framedb/agent/internal/addresses"
+	"github.com/framedb/framedb/agent/internal/health"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/peers/clocks"
@@ -14,7 +16,7 @@ import (
 )
 
 // database implements storage.Database with sqlstore, which keeps SQL out of the agent.
-type database struct{ space *spaceMonitor }
+type database struct{ space *health.SpaceMonitor }
 
 var _ storage.Database = database{}
 
@@ -33,12 +35,12 @@ func (d database) Prepare(ctx context.Context, at sqlstore.Server) error {
 		return err
 	}
 	defer b.Close()
-	disk, err := d.space.disk(d.space.dir)
+	disk, err := d.space.Disk(d.space.Dir)
 	if err == nil {
 		_, err = b.SetRoom(ctx, disk)
 	}
 	if err != nil {
-		d.space.log.Warn("a new database is not limited by storage_min_free yet", "err", err)
+		d.space.Log.Warn("a new database is not limited by storage_min_free yet", "err", err)
 	}
 	return nil
 }
@@ -72,4 +74,21 @@ func (s sweeper) SweepQuickly(ctx context.Context, id wire.FrameDBID) (objects.S
 func (s sweeper) sweep(ctx context.Context, id wire.FrameDBID, ages objects.SweepAges) (objects.Swept, error) {
 	limit := clocks.Limit{Trusts: func(now time.Time) bool { return s.clocks.TrustsDatabase(string(id), now) }}
 	return s.pool.Store(id).Sweep(clocks.WithLimit(ctx, limit), ages)
+}
+
+// watchAddresses chooses the active addresses of external databases, once the log is replayed.
+func watchAddresses(_ context.Context, a *agent) error {
+	watcher := &addresses.Watcher{
+		Node: a.node, Store: a.store, Password: a.driver.Password(), Logger: a.log,
+		IsLeader: func() bool { return a.store.Status().IsLeader },
+		IsAlive:  func(node wire.NodeName) bool { return a.alive()[node] },
+	}
+
+	a.runLoop("database addresses", func(ctx context.Context) {
+		if a.store.WaitReady(ctx) == nil {
+			watcher.Run(ctx)
+		}
+	})
+
+	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/framedb/framedb/agent/internal/health"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/backup"
 	"github.com/framedb/framedb/internal/storage/bodies"
@@ -39,20 +40,20 @@ func TestUnsavedResultsAreNoticedOnceTheTargetAnswers(t *testing.T) {
 	}
 	defer targets.close()
 
-	u := &unsavedResults{node: "n1", view: raft.View, backups: targets}
-	u.catalogs = func(_ context.Context, _ wire.FrameDBID, f func(bodies.Catalog) error) error { return f(fullCatalog{}) }
+	u := &health.UnsavedResults{Node: "n1", View: raft.View, Backups: targets}
+	u.Catalogs = func(_ context.Context, _ wire.FrameDBID, f func(bodies.Catalog) error) error { return f(fullCatalog{}) }
 
 	now := time.Now()
-	u.look(t.Context(), now)
-	if got := u.findings(); len(got) != 0 {
+	u.Look(t.Context(), now)
+	if got := u.Findings(); len(got) != 0 {
 		t.Errorf("got %v while the disk is away, want no notice", got)
 	}
 
 	if err := backup.InitDirectory(disk); err != nil {
 		t.Fatal(err)
 	}
-	u.look(t.Context(), now.Add(unsavedInterval))
-	if got := u.findings(); len(got) != 1 {
+	u.Look(t.Context(), now.Add(health.UnsavedInterval))
+	if got := u.Findings(); len(got) != 1 {
 		t.Errorf("got %v in the next round, want one notice", got)
 	}
 }

@@ -1,55 +1,36 @@
-package agent
+package health
 
 import (
-	"context"
-
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/disk/freespace"
 )
 
-// registerHealth registers the findings of all parts, causes before their effects, and the gauges.
-func registerHealth(_ context.Context, a *agent) error {
-	a.pixels.node, a.pixels.localLimit = a.node, a.ingest.localLimit
-	node := &nodeHealth{
-		node: a.node, cfg: &a.cfg, dir: a.dir, store: a.store, gossip: a.gossip, driver: a.driver,
-		objects: a.objects, damaged: &a.damaged, sqlite: a.sqlite, actors: a.actors, outages: &a.outages, crashes: a.crashes,
-		ingest: a.ingest.Service, pixels: &a.pixels, disks: a.disks, certs: a.certs, redisTLS: a.redisTLS,
-		ready: a.ready, members: a.members, servers: a.servers, inputs: a.ingest.intake.Inputs, ingestProblems: a.ingest.degraded,
-	}
-
-	a.health.register(node.machineFindings, a.security().securityFindings, a.space.findings, a.recorder.Findings)
-	a.health.register(node.connectionFindings, node.damageFindings, a.bucketMonitor.Findings, a.buckets.Links().Findings)
-	a.health.register(node.dataFindings, a.clockCheck().findings, a.mover.Findings, node.tornBackupFindings)
-	a.health.register(a.versions.versionFindings, a.traitFindings, a.unsaved.findings, a.disks.findings, node.workFindings)
-	return a.metrics.Register(node)
-}
-
 // Describe sends nothing, because the set of gauges varies.
-func (*nodeHealth) Describe(chan<- *prometheus.Desc) {}
+func (*Parts) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
-func (n *nodeHealth) Collect(ch chan<- prometheus.Metric) {
+func (n *Parts) Collect(ch chan<- prometheus.Metric) {
 	out := gauges(ch)
-	out.set("framedb_ready", "1 once the agent has joined the deployment and serves requests.", oneIf(n.ready() == nil))
-	if disk, _ := freespace.Of(n.cfg.DataDir); disk.Size > 0 {
+	out.set("framedb_ready", "1 once the agent has joined the deployment and serves requests.", oneIf(n.Ready() == nil))
+	if disk, _ := freespace.Of(n.Config.DataDir); disk.Size > 0 {
 		out.set("framedb_disk_free_bytes", "Available space on the data directory's file system.", float64(disk.Free))
 		out.set("framedb_disk_size_bytes", "Size of the data directory's file system.", float64(disk.Size))
 	}
-	n.disks.collect(out)
+	n.Disks.collect(out)
 	n.collectAgents(out)
 	n.collectFrameDBs(out)
 	n.collectInputs(out)
 }
 
-func (n *nodeHealth) collectAgents(out gauges) {
+func (n *Parts) collectAgents(out gauges) {
 	var missing, voters, leaders, writable float64
-	for _, m := range n.members() {
+	for _, m := range n.Members() {
 		missing += oneIf(!m.Alive)
 		voters += oneIf(m.Voter && m.Alive)
 		leaders += oneIf(m.Leader)
-		writable += oneIf(m.Name == n.node && m.Voter && !diskFull(n.cfg.DataDir, n.store))
+		writable += oneIf(m.Name == n.Node && m.Voter && !DiskFull(n.Config.DataDir, n.Store))
 	}
 	out.set("framedb_agents_missing", "Agents of the deployment that are dead.", missing)
 	out.set("framedb_raft_voters_alive", "Voters that are alive.", voters)
@@ -57,9 +38,9 @@ func (n *nodeHealth) collectAgents(out gauges) {
 	out.set("framedb_raft_voter_writable", "1 if this agent votes and its disk has space.", writable)
 }
 
-func (n *nodeHealth) collectFrameDBs(out gauges) {
+func (n *Parts) collectFrameDBs(out gauges) {
 	var clusters, members, storage, backups float64
-	view := n.store.View()
+	view := n.Store.View()
 	for _, c := range view.Clusters() {
 		clusters += oneIf(c.Status.Phase == wire.PhaseDegraded)
 		if c.Status.Phase != wire.PhaseRemoving {
@@ -76,22 +57,22 @@ func (n *nodeHealth) collectFrameDBs(out gauges) {
 	out.set("framedb_storage_backups_failing", "Persistent instances whose latest scheduled backup failed or is incomplete.", backups)
 	lost := prometheus.NewDesc("framedb_cluster_data_lost_timestamp_seconds", "When a cluster of this agent last restarted or was recreated empty.", []string{"cluster"}, nil)
 	planned := prometheus.NewDesc("framedb_cluster_data_loss_planned", "1 if the cluster was drained when it last restarted empty.", []string{"cluster"}, nil)
-	for name, loss := range n.actors.DataLosses() {
-		out <- prometheus.MustNewConstMetric(planned, prometheus.GaugeValue, oneIf(n.outages.Planned(name, loss)), string(name))
+	for name, loss := range n.Actors.DataLosses() {
+		out <- prometheus.MustNewConstMetric(planned, prometheus.GaugeValue, oneIf(n.Outages.Planned(name, loss)), string(name))
 		out <- prometheus.MustNewConstMetric(lost, prometheus.GaugeValue, float64(loss.At.Unix()), string(name))
 	}
 
 	partial := prometheus.NewDesc("framedb_cluster_partial_loss_timestamp_seconds", "When a cluster of this agent last went on with data that may lack writes.", []string{"cluster"}, nil)
-	for _, c := range n.store.View().ClustersOwnedBy(n.node) {
+	for _, c := range n.Store.View().ClustersOwnedBy(n.Node) {
 		if at := c.Status.PartialLoss.At; !at.IsZero() {
 			out <- prometheus.MustNewConstMetric(partial, prometheus.GaugeValue, float64(at.Unix()), string(c.Name))
 		}
 	}
 }
 
-func (n *nodeHealth) collectInputs(out gauges) {
+func (n *Parts) collectInputs(out gauges) {
 	var failing, skipped, refused, cameras, down float64
-	for _, in := range n.inputs() {
+	for _, in := range n.Inputs() {
 		if in.Camera != nil {
 			cameras, down = cameras+1, down+oneIf(in.Camera.State == wire.CameraDown)
 			continue

@@ -1,13 +1,51 @@
-package agent
+package health
 
 import (
 	"fmt"
+	"slices"
 
+	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/fleet/maxmemory"
 	"github.com/framedb/framedb/raftstore/state"
 )
+
+// MembersOn returns how many members of a cluster run as processes on a node.
+func MembersOn(c *wire.Cluster, node wire.NodeName) int64 {
+	switch {
+	case c.AcrossNodes && slices.Contains(c.Placement, node):
+		return 1
+	case !c.AcrossNodes && c.Status.Owner == node:
+		return int64(c.Replicas)
+	}
+	return 0
+}
+
+// MaxMemoryFindings reports the clusters whose members would be killed before they are full.
+func MaxMemoryFindings(v *state.View, node wire.NodeName) (list []wire.Finding) {
+	self, registered := v.Node(node)
+	if !registered || self.Memory == 0 || self.Driver == config.KubernetesDriver {
+		return nil
+	}
+
+	for _, c := range v.Clusters() {
+		// The agent, ffmpeg and the databases need some of the memory too.
+		members := MembersOn(c, node)
+		if members == 0 || c.MaxMemory <= self.Memory/10*9/members {
+			continue
+		}
+
+		fitting := maxmemory.Default(&c.ClusterSpec, []*wire.Node{self})
+		list = append(list, wire.Finding{Grade: wire.GradeWarning, Check: findings.Memory, Node: node, Cluster: c.Name,
+			What: fmt.Sprintf("cluster %s has %s with a max_memory of %d MiB on node %s, which has %d MiB: Redis would be killed before it is full",
+				c.Name, findings.Count(int(members), "member"), c.MaxMemory>>20, node, self.Memory>>20),
+			Remedy:  "Lower max_memory, or give the node or its container more memory.",
+			Command: fmt.Sprintf("framedb cluster update %s --max-memory %dMiB", c.Name, fitting>>20)})
+	}
+	return list
+}
 
 // memoryLowPercent is the share of a node's memory from which its clusters' use is reported.
 const memoryLowPercent = 80
@@ -17,9 +55,9 @@ type residentDriver interface {
 	ResidentMemory() (int64, error)
 }
 
-// overcommitFindings compares all clusters of this node together with its memory. Each default
+// OvercommitFindings compares all clusters of this node together with its memory. Each default
 // max_memory fits the node, but their sum need not.
-func overcommitFindings(v *state.View, node wire.NodeName, servers deploy.Driver) []wire.Finding {
+func OvercommitFindings(v *state.View, node wire.NodeName, servers deploy.Driver) []wire.Finding {
 	self, registered := v.Node(node)
 	driver, isLocal := servers.(residentDriver)
 	if !registered || !isLocal || self.Memory == 0 {
@@ -52,7 +90,7 @@ func overcommitFindings(v *state.View, node wire.NodeName, servers deploy.Driver
 // limitsOn counts the clusters with processes on a node, and sums the max_memory of their members there.
 func limitsOn(v *state.View, node wire.NodeName) (clusters int, limits int64) {
 	for _, c := range v.Clusters() {
-		if members := membersOn(c, node); members > 0 {
+		if members := MembersOn(c, node); members > 0 {
 			clusters++
 			limits += members * c.MaxMemory
 		}

@@ -1,4 +1,4 @@
-package agent
+package health
 
 import (
 	"context"
@@ -13,14 +13,14 @@ import (
 	"github.com/framedb/framedb/internal/storage/tikv"
 )
 
-// usage returns the bytes that an instance uses, and the bytes of objects that fit into it.
-func (s *spaceMonitor) usage(ctx context.Context, p *wire.PersistentInstance) (used, size float64, err error) {
+// Usage returns the bytes that an instance uses, and the bytes of objects that fit into it.
+func (s *SpaceMonitor) Usage(ctx context.Context, p *wire.PersistentInstance) (used, size float64, err error) {
 	if p.Bodies != nil {
-		n, err := s.objects.Usage(ctx, p.ID)
+		n, err := s.Objects.Usage(ctx, p.ID)
 		return float64(n), float64(buckets.Limit(p)), err
 	}
-	if s.local {
-		n, err := s.objects.Usage(ctx, p.ID)
+	if s.Local {
+		n, err := s.Objects.Usage(ctx, p.ID)
 		return float64(n), bytesOf(p.StorageSize), err
 	}
 	space, err := s.volumes(ctx, p)
@@ -39,8 +39,8 @@ func meterKeyOf(p *wire.PersistentInstance) meterKey {
 }
 
 // volumes measures the TiKV servers of an instance. It connects only if the last measurement is old.
-func (s *spaceMonitor) volumes(ctx context.Context, p *wire.PersistentInstance) (tikv.Space, error) {
-	at, err := s.locator.Locate(ctx, p.ID)
+func (s *SpaceMonitor) volumes(ctx context.Context, p *wire.PersistentInstance) (tikv.Space, error) {
+	at, err := s.Locator.Locate(ctx, p.ID)
 	if err != nil {
 		return tikv.Space{}, err
 	}
@@ -58,7 +58,7 @@ func (s *spaceMonitor) volumes(ctx context.Context, p *wire.PersistentInstance) 
 }
 
 // forgetMeters keeps only the meters of these instances.
-func (s *spaceMonitor) forgetMeters(instances []*wire.PersistentInstance) {
+func (s *SpaceMonitor) forgetMeters(instances []*wire.PersistentInstance) {
 	current := map[any]bool{}
 	for _, p := range instances {
 		current[meterKeyOf(p)] = true
@@ -71,7 +71,7 @@ func (s *spaceMonitor) forgetMeters(instances []*wire.PersistentInstance) {
 }
 
 // measureVolumes returns the findings of an instance on TiKV.
-func (s *spaceMonitor) measureVolumes(ctx context.Context, p *wire.PersistentInstance) ([]wire.Finding, error) {
+func (s *SpaceMonitor) measureVolumes(ctx context.Context, p *wire.PersistentInstance) ([]wire.Finding, error) {
 	space, err := s.volumes(ctx, p)
 	if err != nil {
 		return nil, err

@@ -1,4 +1,4 @@
-package agent
+package health
 
 import (
 	"fmt"
@@ -22,14 +22,14 @@ const (
 	meterStep = 10 * time.Second
 )
 
-// sourceMeter measures recent bytes by source. The zero value is ready for concurrent use.
-type sourceMeter struct {
+// SourceMeter measures recent bytes by source. The zero value is ready for concurrent use.
+type SourceMeter struct {
 	mu                sync.Mutex
 	began             time.Time               // guarded by mu: the start of the current step
 	current, previous map[wire.SourceID]int64 // guarded by mu
 }
 
-func (m *sourceMeter) add(source wire.SourceID, bytes int64, now time.Time) {
+func (m *SourceMeter) Add(source wire.SourceID, bytes int64, now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
@@ -38,7 +38,7 @@ func (m *sourceMeter) add(source wire.SourceID, bytes int64, now time.Time) {
 }
 
 // rates returns the bytes a second in the previous and the current step.
-func (m *sourceMeter) rates(now time.Time) map[wire.SourceID]float64 {
+func (m *SourceMeter) rates(now time.Time) map[wire.SourceID]float64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
@@ -53,7 +53,7 @@ func (m *sourceMeter) rates(now time.Time) map[wire.SourceID]float64 {
 	return rates
 }
 
-func (m *sourceMeter) advanceLocked(now time.Time) {
+func (m *SourceMeter) advanceLocked(now time.Time) {
 	switch age := now.Sub(m.began); {
 	case age >= 2*meterStep:
 		m.began, m.previous = now, nil
@@ -65,23 +65,23 @@ func (m *sourceMeter) advanceLocked(now time.Time) {
 	m.current = map[wire.SourceID]int64{}
 }
 
-// rawPixels watches what the raw frames of cameras cost a node.
-type rawPixels struct {
-	node       wire.NodeName
-	localLimit int64 // see wire.IngestStatus
+// RawPixels watches what the raw frames of cameras cost a node.
+type RawPixels struct {
+	Node       wire.NodeName
+	LocalLimit int64 // see wire.IngestStatus
 	// The pixels of local sources that came from other nodes, and that found no room here.
-	fetched, spilled sourceMeter
+	Fetched, Spilled SourceMeter
 }
 
 // rawPixelFindings reports where the raw pixels of cameras cost this node more than they save.
-func (r *rawPixels) rawPixelFindings(v *state.View, inputs []wire.IngestInput, now time.Time) (list []wire.Finding) {
-	if source, rate := largestRawCamera(v, r.fetched.rates(now)); rate > maxCrossing {
+func (r *RawPixels) rawPixelFindings(v *state.View, inputs []wire.IngestInput, now time.Time) (list []wire.Finding) {
+	if source, rate := largestRawCamera(v, r.Fetched.rates(now)); rate > maxCrossing {
 		list = append(list, r.rawPixelNotice(source, "Run their consumers on the cameras' nodes",
-			fmt.Sprintf("node %s reads %.0f MB/s of raw pixels from other nodes, most of them from camera %s", r.node, rate/1e6, source)))
+			fmt.Sprintf("node %s reads %.0f MB/s of raw pixels from other nodes, most of them from camera %s", r.Node, rate/1e6, source)))
 	}
-	if source, rate := largestRawCamera(v, r.spilled.rates(now)); rate > 0 {
+	if source, rate := largestRawCamera(v, r.Spilled.rates(now)); rate > 0 {
 		list = append(list, r.rawPixelNotice(source, "Raise shared_memory_bytes or lower the groups' keep_last",
-			fmt.Sprintf("raw frames of camera %s spill into Redis, because the shared memory of node %s is full", source, r.node)))
+			fmt.Sprintf("raw frames of camera %s spill into Redis, because the shared memory of node %s is full", source, r.Node)))
 	}
 
 	groups := v.Groups()
@@ -101,7 +101,7 @@ func (r *rawPixels) rawPixelFindings(v *state.View, inputs []wire.IngestInput, n
 		source, bytes := largestRawCamera(v, backlog)
 		if room, limited := r.roomFor(v, backlog); limited && bytes > float64(room) {
 			f := r.rawPixelNotice(source, "Lower its keep_last", fmt.Sprintf(
-				"the keep_last %d of group %s cannot fit: the raw frames of its cameras on node %s would take %.0f MiB, and there are %d MiB", g.KeepLast, g.Name, r.node, bytes/(1<<20), room>>20))
+				"the keep_last %d of group %s cannot fit: the raw frames of its cameras on node %s would take %.0f MiB, and there are %d MiB", g.KeepLast, g.Name, r.Node, bytes/(1<<20), room>>20))
 			f.Group = g.Name
 			list = append(list, f)
 		}
@@ -109,8 +109,8 @@ func (r *rawPixels) rawPixelFindings(v *state.View, inputs []wire.IngestInput, n
 	return list
 }
 
-func (r *rawPixels) rawPixelNotice(source wire.SourceID, remedy, what string) wire.Finding {
-	return wire.Finding{Grade: wire.GradeWarning, Notice: true, Check: findings.Ingest, Node: r.node, Source: source, What: what,
+func (r *RawPixels) rawPixelNotice(source wire.SourceID, remedy, what string) wire.Finding {
+	return wire.Finding{Grade: wire.GradeWarning, Notice: true, Check: findings.Ingest, Node: r.Node, Source: source, What: what,
 		Remedy: remedy + ", or give the camera smaller --sizes or JPEGs.", Command: fmt.Sprintf("framedb camera update %s --pixels jpeg", source)}
 }
 
@@ -144,13 +144,13 @@ func readsCamera(v *state.View, g *state.Group, stages []*state.Group, camera wi
 
 // roomFor returns the memory that the frames of some sources can take: that of their clusters, and
 // this node's shared memory if one is local.
-func (r *rawPixels) roomFor(v *state.View, sources map[wire.SourceID]float64) (room int64, limited bool) {
+func (r *RawPixels) roomFor(v *state.View, sources map[wire.SourceID]float64) (room int64, limited bool) {
 	clusters := map[wire.ClusterName]bool{}
 	for source := range sources {
 		for _, m := range v.MappingsOf(source) {
 			clusters[m.Cluster] = true
 			if metadata.IsLocal(m.Metadata) {
-				room = r.localLimit
+				room = r.LocalLimit
 			}
 		}
 	}

@@ -1,18 +1,17 @@
-package agent
+package health
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
 	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/cluster"
 )
 
 func TestUnprotectedAPIRaisesNotice(t *testing.T) {
 	for listen, want := range map[string]int{"[::]:5000": 1, "192.0.2.1:5000": 1, "127.0.0.1:5000": 0, "[::1]:5000": 0} {
-		got := (securityCheck{cfg: &config.Config{Listen: listen}}).securityFindings()
+		got := (SecurityCheck{Config: &config.Config{Listen: listen}}).Findings()
 		if len(got) != want || want > 0 && !got[0].Notice {
 			t.Errorf("%s: %+v", listen, got)
 		}
@@ -32,18 +31,25 @@ func TestExpiringCertificatesAreReported(t *testing.T) {
 	}
 }
 
-func TestAgentReportsEffectivePasswordFile(t *testing.T) {
-	configured, exported := agenttest.File(t, "one"), agenttest.File(t, "two")
-	cfg, err := Load(Command().Flags(), []string{"FRAMEDB_CONFIG=" + agenttest.File(t, "password_file: "+configured), "FRAMEDB_PASSWORD_FILE=" + exported})
-	if missing := agenttest.ContainsAll(fmt.Sprint(config.ExtraOf(&cfg).Notes), "uses "+exported, "ignores "+configured); err != nil || missing != nil {
-		t.Error(err, missing)
+func TestS3WithoutTokensRaisesNotice(t *testing.T) {
+	for listen, want := range map[string]int{"[::]:5003": 1, "127.0.0.1:5003": 0, "": 0} {
+		if got := (SecurityCheck{Config: &config.Config{Listen: "127.0.0.1:5000", S3Listen: listen}}).Findings(); len(got) != want {
+			t.Errorf("%s: %+v", listen, got)
+		}
 	}
 }
 
-func TestS3WithoutTokensRaisesNotice(t *testing.T) {
-	for listen, want := range map[string]int{"[::]:5003": 1, "127.0.0.1:5003": 0, "": 0} {
-		if got := (securityCheck{cfg: &config.Config{Listen: "127.0.0.1:5000", S3Listen: listen}}).securityFindings(); len(got) != want {
-			t.Errorf("%s: %+v", listen, got)
+func TestMissedAgentNamesItselfOnlyIfItMissesSeveral(t *testing.T) {
+	servers := []wire.RaftServer{{Name: "a", Alive: true}, {Name: "b", Alive: true}, {Name: "c", Alive: true}}
+	self := cluster.Member{Name: "a", Alive: true}
+
+	for want, members := range map[wire.NodeName][]cluster.Member{
+		"a": {self, {Name: "b"}, {Name: "c"}},
+		"b": {self, {Name: "b"}},
+		"c": {self, {Name: "b", Alive: true}, {Name: "c"}},
+	} {
+		if got := missedByGossip("a", members, servers); len(got) != 1 || got[0].Node != want {
+			t.Errorf("got %+v, want one finding about %s", got, want)
 		}
 	}
 }

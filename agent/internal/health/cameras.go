@@ -1,4 +1,4 @@
-package agent
+package health
 
 import (
 	"fmt"
@@ -33,9 +33,9 @@ func cameraFindings(inputs []wire.IngestInput) (list []wire.Finding) {
 		}
 		list = append(list, f)
 	}
-	if len(list) > maxListedSources {
-		list[maxListedSources].What = fmt.Sprintf("%d more cameras have problems on node %s", len(list)-maxListedSources, list[0].Node)
-		list[maxListedSources].Source, list = "", list[:maxListedSources+1]
+	if len(list) > MaxListedSources {
+		list[MaxListedSources].What = fmt.Sprintf("%d more cameras have problems on node %s", len(list)-MaxListedSources, list[0].Node)
+		list[MaxListedSources].Source, list = "", list[:MaxListedSources+1]
 	}
 	return list
 }
@@ -52,16 +52,16 @@ func recordURLFinding(in wire.IngestInput) wire.Finding {
 
 // strandedCameras returns the cameras whose node is dead or removed, by node. Only the first live
 // agent returns any, so that a sum over the agents counts each once, also without a leader.
-func (n *nodeHealth) strandedCameras() map[wire.NodeName][]*wire.Ingestion {
+func (n *Parts) strandedCameras() map[wire.NodeName][]*wire.Ingestion {
 	alive := map[wire.NodeName]bool{}
-	for _, m := range n.members() {
-		if m.Alive && m.Name < n.node {
+	for _, m := range n.Members() {
+		if m.Alive && m.Name < n.Node {
 			return nil
 		}
 		alive[m.Name] = m.Alive
 	}
 
-	v := n.store.View()
+	v := n.Store.View()
 	stranded := map[wire.NodeName][]*wire.Ingestion{}
 	for _, row := range v.Ingestions() {
 		if node := v.CameraNode(row); node != "" && !alive[node] {
@@ -92,3 +92,6 @@ func strandedCameraFindings(stranded map[wire.NodeName][]*wire.Ingestion) (list 
 	}
 	return list
 }
+
+// MaxListedSources limits the sources that the status lists individually.
+const MaxListedSources = 20

@@ -1,4 +1,4 @@
-package agent
+package health
 
 import (
 	"bufio"
@@ -52,7 +52,7 @@ func TestBucketOnAnUnwritableDiskIsAFinding(t *testing.T) {
 		"read-only":           mountPrivately(t, "size=1g", create+` && mount -o remount,bind,ro "$2"`),
 		"without free inodes": mountPrivately(t, "size=1g,nr_inodes=2", create),
 	} {
-		monitor := spaceMonitor{node: "n1", buckets: buckets.New(buckets.Config{Node: "n1", Dir: dir})}
+		monitor := SpaceMonitor{Node: "n1", Buckets: buckets.New(buckets.Config{Node: "n1", Dir: dir})}
 		found, err := monitor.measureBucket(t.Context(), p)
 		if err != nil || (len(found) == 0) != (want == "") || !strings.Contains(fmt.Sprint(found), want) {
 			t.Errorf("got %v and %v, want a finding only for %q", found, err, want)

@@ -1,4 +1,4 @@
-package agent
+package health
 
 import (
 	"testing"
@@ -14,14 +14,14 @@ func TestRawPixelsFromOtherNodesGetANotice(t *testing.T) {
 	entry, _ := state.Encode(state.PutIngestion{Source: "gate", Spec: spec}, "", now)
 	store.Apply(1, entry)
 
-	var a rawPixels
+	var a RawPixels
 	for _, c := range []struct {
 		perSecond int64
 		notices   int
 	}{{45e6, 0}, {55e6, 1}, {0, 0}} {
 		for range 25 {
-			a.fetched.add("gate", c.perSecond, now)
-			a.fetched.add("no-camera", 1e9, now)
+			a.Fetched.Add("gate", c.perSecond, now)
+			a.Fetched.Add("no-camera", 1e9, now)
 			now = now.Add(time.Second)
 		}
 		if got := a.rawPixelFindings(store.View(), nil, now); len(got) != c.notices {

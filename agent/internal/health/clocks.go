@@ -1,4 +1,4 @@
-package agent
+package health
 
 import (
 	"cmp"
@@ -15,82 +15,56 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/peers/clocks"
-	"github.com/framedb/framedb/internal/retry"
 )
 
 const (
-	// clockInterval is the pause between two readings of the other agents' clocks.
-	clockInterval = 30 * time.Second
+	// ClockInterval is the pause between two readings of the other agents' clocks.
+	ClockInterval = 30 * time.Second
 	// clockWitnesses is how many other agents are asked. All would cost the square of a deployment's size.
 	clockWitnesses = 8
 )
 
-// openClocks comes before all parts that delete by age.
-func openClocks(_ context.Context, a *agent) error {
-	var lastSeen time.Time
-	if info, err := os.Stat(a.dir.Join(datadir.ClockFile)); err == nil {
-		lastSeen = info.ModTime()
-	}
-
-	a.clocks = clocks.New(lastSeen)
-	return nil
+// ClockCheck compares a node's clock with those of the other agents.
+type ClockCheck struct {
+	Node     wire.NodeName
+	Clocks   *clocks.Watch
+	Dir      *datadir.Dir
+	Log      *slog.Logger
+	Members  func() []wire.Member
+	AskReady func(ctx context.Context, addr string) (status int, header http.Header)
 }
 
-// watchClocks compares this node's clock with the others, once the store knows them.
-func watchClocks(_ context.Context, a *agent) error {
-	a.runLoop("clocks", func(ctx context.Context) {
-		for ok := a.store.WaitReady(ctx) == nil; ok; ok = retry.Sleep(ctx, clockInterval) {
-			a.clockCheck().compareClocks(ctx)
-		}
-	})
-	return nil
-}
+// Findings reports the clocks that are in doubt.
+func (c ClockCheck) Findings() []wire.Finding { return clockFindings(c.Node, c.Clocks.Doubts()) }
 
-func (a *agent) clockCheck() clockCheck {
-	return clockCheck{node: a.node, clocks: a.clocks, dir: a.dir, log: a.log, members: a.members, askReady: a.askReady}
-}
-
-// clockCheck compares a node's clock with those of the other agents.
-type clockCheck struct {
-	node     wire.NodeName
-	clocks   *clocks.Watch
-	dir      *datadir.Dir
-	log      *slog.Logger
-	members  func() []wire.Member
-	askReady func(ctx context.Context, addr string) (status int, header http.Header)
-}
-
-// findings reports the clocks that are in doubt.
-func (c clockCheck) findings() []wire.Finding { return clockFindings(c.node, c.clocks.Doubts()) }
-
-func (c clockCheck) compareClocks(ctx context.Context) {
+func (c ClockCheck) Compare(ctx context.Context) {
 	readings := c.readClocks(ctx)
 	if ctx.Err() != nil {
 		return
 	}
 
-	c.clocks.SetPeers(readings)
-	if !c.clocks.TrustsOwn() {
-		c.log.Debug("nothing is deleted by age, because this node's clock is in doubt")
+	c.Clocks.SetPeers(readings)
+	if !c.Clocks.TrustsOwn() {
+		c.Log.Debug("nothing is deleted by age, because this node's clock is in doubt")
 		return
 	}
 
 	// The file keeps its time while the clock is in doubt, so that a restart does not end a hold.
-	if err := os.WriteFile(c.dir.Join(datadir.ClockFile), nil, 0o600); err != nil {
-		c.log.Debug("the time cannot be noted in the data directory", "err", err)
+	if err := os.WriteFile(c.Dir.Join(datadir.ClockFile), nil, 0o600); err != nil {
+		c.Log.Debug("the time cannot be noted in the data directory", "err", err)
 	}
 }
 
 // readClocks takes the Date header of /readyz, which agents of all versions send.
-func (c clockCheck) readClocks(ctx context.Context) (readings []clocks.Reading) {
+func (c ClockCheck) readClocks(ctx context.Context) (readings []clocks.Reading) {
 	ctx, cancel := context.WithTimeout(ctx, clocks.MaxLatency)
 	defer cancel()
 
 	var mu sync.Mutex
 	var asking sync.WaitGroup
-	for _, m := range witnesses(c.members(), c.node) {
+	for _, m := range witnesses(c.Members(), c.Node) {
 		asking.Go(func() {
-			status, header := c.askReady(ctx, m.Address)
+			status, header := c.AskReady(ctx, m.Address)
 			date, err := http.ParseTime(header.Get("Date"))
 			if err != nil || (status != http.StatusOK && status != http.StatusServiceUnavailable) {
 				return
@@ -98,7 +72,7 @@ func (c clockCheck) readClocks(ctx context.Context) (readings []clocks.Reading) 
 
 			mu.Lock()
 			defer mu.Unlock()
-			readings = append(readings, c.clocks.Read(date))
+			readings = append(readings, c.Clocks.Read(date))
 		})
 	}
 	asking.Wait()
