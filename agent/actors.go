@@ -22,7 +22,7 @@ func startActors(_ context.Context, a *agent) error {
 	a.actors, err = actors.New(actors.Config{
 		Node: a.node, Namespace: namespace, Store: a.store, Network: a.store, Driver: a.driver, Authority: a.authority,
 		Storage: actors.Storage{
-			Driver: a.storage, External: external.New(), InPod: a.inPod.storageDriver(), Database: database{a.space}, Backups: a.backups,
+			Driver: a.storage, External: external.New(), InPod: a.inPod.storageDriver(), Database: database{a.space, &a.repairs}, Backups: a.backups,
 		},
 		Objects: sweeper{a.objects, a.clocks, a.isIdle}, Counts: &instance.Counts{Registerer: a.metrics, Counters: a.counters, SumGroupMetrics: a.cfg.SumGroupMetrics}, Ingest: a.ingest.intake.Actor, Record: a.record, Move: a.mover.Run,
 		Leader: a.isLeader, Alive: a.alive, Answers: a.responds,

@@ -101,6 +101,7 @@ type agent struct {
 	recorder  *recorder.Recorder
 	actors    *actors.Actors
 	health    health.Registry
+	repairs   health.Repairs
 	versions  health.VersionCheck
 	pixels    health.RawPixels
 	mover     *placement.Mover

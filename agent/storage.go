@@ -16,7 +16,10 @@ import (
 )
 
 // database implements storage.Database with sqlstore, which keeps SQL out of the agent.
-type database struct{ space *health.SpaceMonitor }
+type database struct {
+	space           *health.SpaceMonitor
+	*health.Repairs // the owners of buckets look for its method
+}
 
 var _ storage.Database = database{}
 

@@ -30,6 +30,9 @@ func TestPlanOffersNoRebuildForAFaultOfTheDisk(t *testing.T) {
 			t.Errorf("got %q right after the attempt, want %q as in the next round", got, later)
 		}
 
+		if later := MakePlan(in).advisesRepair; attempt.advisesRepair != want || later != want {
+			t.Errorf("%v: got the advice %v, and %v in the next round, want %v", failure, attempt.advisesRepair, later, want)
+		}
 		if got := MakePlan(in).Report.Reason; strings.Contains(got, "--rebuild") != want {
 			t.Errorf("%v: got %q, want it to offer a rebuild: %v", failure, got, want)
 		}

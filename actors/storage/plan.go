@@ -127,6 +127,8 @@ func (Purge) String() string   { return "remove it" }
 type Plan struct {
 	Actions []Action
 	Report  wire.StorageStatus
+	// advisesRepair says that the reason in Report may be damage of the database.
+	advisesRepair bool
 }
 
 // MakePlan is the pure function that decides the actions and the report of a round.
@@ -135,21 +137,21 @@ func MakePlan(in Input) Plan {
 	switch {
 	case in.Row.Status.Phase == wire.PhaseRemoving:
 		p.do(Purge{})
-		return Plan{p.actions, in.Row.Status}
+		return Plan{Actions: p.actions, Report: in.Row.Status}
 	case in.Folder.taken != "":
-		return Plan{nil, p.serverlessStatus(in.Folder.taken)}
+		return Plan{Report: p.serverlessStatus(in.Folder.taken)}
 	case p.wantsSetAside():
 		p.do(SetAside{})
-		return Plan{p.actions, p.unobservedStatus("its database is being rebuilt")}
+		return Plan{Actions: p.actions, Report: p.unobservedStatus("its database is being rebuilt")}
 	case in.Seen.Err != nil: // never act on a failed observation
-		return Plan{nil, p.unobservedStatus(fmt.Sprintf("its state could not be observed: %v", in.Seen.Err))}
+		return Plan{Report: p.unobservedStatus(fmt.Sprintf("its state could not be observed: %v", in.Seen.Err))}
 	case isForeign(&in.Row, in.Seen.Data): // not even its password may change
-		return Plan{nil, p.foreignStatus()}
+		return Plan{Report: p.foreignStatus()}
 	case p.lostDatabase():
 		if in.Seen.Running {
 			p.do(Stop{})
 		}
-		return Plan{p.actions, p.lostStatus()}
+		return Plan{Actions: p.actions, Report: p.lostStatus()}
 	}
 	if p.wantsApply() && !p.vanished() && p.applyIsDue() {
 		p.do(Apply{})
@@ -161,12 +163,13 @@ func MakePlan(in Input) Plan {
 	if report.Phase == wire.PhaseReady && in.Backup.Due && !in.Backup.Running && in.Now.Sub(in.Past.BackupFailedAt) >= backupPause {
 		p.do(BackUp{})
 	}
-	return Plan{p.actions, report}
+	return Plan{Actions: p.actions, Report: report, advisesRepair: p.advisesRepair}
 }
 
 type planner struct {
 	Input
-	actions []Action
+	actions       []Action
+	advisesRepair bool
 }
 
 func (p *planner) do(a Action) { p.actions = append(p.actions, a) }

@@ -64,7 +64,7 @@ func (w *worker) round(ctx context.Context) round.Outcome {
 	plan := MakePlan(in)
 	if row.Status.Phase == wire.PhaseReady && plan.Report.Phase != wire.PhaseReady && len(plan.Actions) > 0 {
 		// Report before acting, because a server may take long to start.
-		if w.store(limited, &in, plan.Report) == nil {
+		if w.store(limited, &in, &plan) == nil {
 			in.Row.Status = plan.Report
 		}
 	}
@@ -76,7 +76,7 @@ func (w *worker) round(ctx context.Context) round.Outcome {
 		return round.Outcome{Err: err, Untold: err} // the observation may be incomplete
 	}
 	res.Ready = plan.Report.Phase == wire.PhaseReady
-	if res.Untold = w.store(ctx, &in, plan.Report); res.Untold == nil {
+	if res.Untold = w.store(ctx, &in, &plan); res.Untold == nil {
 		w.cfg.Record.backupReported(in.Backup.Ended)
 	}
 	if needsNoPause(&in, w.cfg.Record.past, func() bool { return w.isEmbedded(limited) }) {
@@ -202,12 +202,14 @@ func (w *worker) act(ctx context.Context, in *Input, secret state.Secret, plan *
 // recordFailure records a failed step in the report. A failed start gets the advice that the next round would give,
 // because `bucket repair` acts only on that advice.
 func (p *Plan) recordFailure(in Input, step Action, err error) {
-	p.Report.Reason = wire.AsError(err).Message
+	p.Report.Reason, p.advisesRepair = wire.AsError(err).Message, false
 
 	switch step.(type) {
 	case Apply, Prepare:
 		in.Past.failed(err)
-		p.Report.Reason = (&planner{Input: in}).withRebuildHint(p.Report.Reason)
+		next := planner{Input: in}
+		p.Report.Reason = next.withRebuildHint(p.Report.Reason)
+		p.advisesRepair = next.advisesRepair
 	}
 	p.Report.Phase = phase(p.Report.Phase, false)
 }
@@ -274,8 +276,12 @@ func (w *worker) purge(ctx context.Context, in *Input, secret state.Secret) erro
 }
 
 // store stores the report if it has changed.
-func (w *worker) store(ctx context.Context, in *Input, s wire.StorageStatus) error {
-	old := in.Row.Status
+func (w *worker) store(ctx context.Context, in *Input, plan *Plan) error {
+	s, old := plan.Report, in.Row.Status
+	if advisor, ok := w.cfg.Database.(repairAdvisor); ok && plan.advisesRepair {
+		advisor.AdviseRepair(w.cfg.ID, s.Reason)
+	}
+
 	if reflect.DeepEqual(s, old) {
 		return nil
 	}
@@ -288,4 +294,9 @@ func (w *worker) store(ctx context.Context, in *Input, s wire.StorageStatus) err
 		return fmt.Errorf("store the report of %s: %w", w.cfg.ID, err)
 	}
 	return nil
+}
+
+// repairAdvisor is a Database that makes a finding of a reason that may be damage.
+type repairAdvisor interface {
+	AdviseRepair(id wire.FrameDBID, reason string)
 }

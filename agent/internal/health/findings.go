@@ -76,6 +76,7 @@ type Parts struct {
 	Ingest   *ingest.Service
 	Pixels   *RawPixels
 	Disks    *OtherDisks
+	Repairs  *Repairs
 	Certs    *certs.Certs // nil without TLS
 	RedisTLS *deploy.TLS  // nil without TLS
 
@@ -98,7 +99,7 @@ func (n *Parts) MachineFindings() []wire.Finding {
 func (n *Parts) DataFindings() []wire.Finding {
 	view, now := n.Store.View(), time.Now()
 	return slices.Concat(lossFindings(n.Node, n.Actors.DataLosses(), n.Outages, now), partialLossFindings(view.ClustersOwnedBy(n.Node), now),
-		setAsideFindings(n.Node, n.Dir.Join("")), n.mappings.findings(view, n.Node))
+		setAsideFindings(n.Node, n.Dir.Join("")), n.mappings.findings(view, n.Node), n.Repairs.findings(view.StorageOwnedBy(n.Node)))
 }
 
 // WorkFindings reports what hinders the node's clusters, cameras and other inputs.

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/framedb/framedb/actors/instance"
@@ -121,6 +122,24 @@ func (n *Parts) TornBackupFindings() (list []wire.Finding) {
 			What:    fmt.Sprintf("a backup of cluster %s on node %s had a torn end, as after a power cut, which was cut off; the former files are in %s", cluster, n.Node, path),
 			Remedy:  "Check whether the last writes before the outage are there. Then delete that copy on its node.",
 			Command: shell.Join("rm", "-r", path)})
+	}
+	return list
+}
+
+// Repairs remembers the buckets whose databases do not start, and may be damaged. The zero value is ready for concurrent use.
+type Repairs struct{ reasons sync.Map }
+
+// AdviseRepair notes the advice of a bucket's owner. It holds while the bucket's status has that reason.
+func (r *Repairs) AdviseRepair(id wire.FrameDBID, reason string) { r.reasons.Store(id, reason) }
+
+// findings has notices, because the status is a finding too. `bucket repair` decides by them.
+func (r *Repairs) findings(owned []*wire.PersistentInstance) (list []wire.Finding) {
+	for _, p := range owned {
+		if reason, _ := r.reasons.Load(p.ID); reason == p.Status.Reason {
+			list = append(list, wire.Finding{Grade: wire.GradeWarning, Check: findings.FrameDBs, Notice: true, Node: p.Status.Owner, Storage: p.ID,
+				What:   fmt.Sprintf("the database of bucket %s may be damaged", p.ID),
+				Remedy: "If it is, and you have no copy of it, repair the bucket.", Command: findings.RepairCommand(p.ID)})
+		}
 	}
 	return list
 }

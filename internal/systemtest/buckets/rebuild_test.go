@@ -38,7 +38,7 @@ func TestRecoveryFromADamagedDatabase(t *testing.T) {
 		}
 		agenttest.Must(s.t, os.WriteFile(filepath.Join(database, "data", "ibdata1"), []byte("damaged"), 0o600))
 		a.StartReady()
-		a.AwaitOutput("status", 0, "framedb bucket repair corpus", "up to 128 KiB is lost if")
+		a.AwaitOutput("status", 0, "framedb bucket repair corpus", "up to 128 KiB is lost if", "may be damaged")
 
 		s.follow("A lost database")
 		s.wantWhole()

@@ -87,14 +87,18 @@ func isHealthy(ctx context.Context, s *command.Session, p *wire.PersistentInstan
 	return !isAdvised, err
 }
 
-// isRepairAdvised reports whether the status of a bucket or a finding has the command for its repair.
+// isRepairAdvised reports whether a finding advises the repair of a bucket.
 func isRepairAdvised(ctx context.Context, s *command.Session, p *wire.PersistentInstance) (bool, error) {
-	if strings.Contains(p.Status.Reason, findings.RepairCommand(p.ID)) {
+	all, err := s.Client.Findings(ctx)
+	if slices.ContainsFunc(all, func(f wire.Finding) bool { return f.Storage == p.ID && findings.AdvisesRepair(&f) }) {
 		return true, nil
 	}
 
-	all, err := s.Client.Findings(ctx)
-	return slices.ContainsFunc(all, func(f wire.Finding) bool { return f.Storage == p.ID && findings.AdvisesRepair(&f) }), err
+	// An older owner has no finding for a database that does not start.
+	if strings.Contains(p.Status.Reason, findings.RepairCommand(p.ID)) {
+		return true, nil
+	}
+	return false, err
 }
 
 // needsRebuild reports whether a rebuild is to be started or awaited. It fails if one could do harm.

@@ -103,3 +103,16 @@ func TestRebuildAsksOnlyForAHealthyBucket(t *testing.T) {
 		}
 	}
 }
+
+func TestRepairFollowsOnlyAFindingOfItsBucket(t *testing.T) {
+	t.Parallel()
+	for id, want := range map[wire.FrameDBID]int{"corpus": command.ExitOK, "corpus-2": command.ExitConflict} {
+		state := wire.StorageStatus{Phase: wire.PhaseDegraded, Reason: "its server has exited"}
+		api := repairAPI(t, state, 8, wire.BucketRebuild{Salvage: &wire.BucketSalvage{}})
+		api.Answer("GET /v1/findings", []wire.Finding{{Storage: id, Notice: true, Command: findings.RepairCommand(id)}})
+
+		if got := (clitest.Fixture{API: api}).Run(t, "bucket", "repair", "corpus"); got.Code != want {
+			t.Errorf("with a finding of %s: got %+v, want the code %d", id, got, want)
+		}
+	}
+}
