@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"strings"
 	"time"
@@ -31,6 +32,8 @@ type App struct {
 	Timeout    time.Duration
 	// JobsWait, if not 0, replaces statusJobsWait.
 	JobsWait time.Duration
+	// Logger, if not nil, gets the client's messages.
+	Logger *slog.Logger
 	// Terminal reports whether a reader or writer is a terminal.
 	Terminal func(stream any) bool
 }
@@ -60,7 +63,7 @@ func IsTerminal(stream any) bool {
 }
 
 func (a *App) Config() client.Config {
-	cfg := client.Config{AwaitApplied: true} // the next command must see what this one has changed
+	cfg := client.Config{Logger: a.Logger, AwaitApplied: true} // the next command must see what this one has changed
 	if addr := cmp.Or(a.ChosenAddr, a.Addr); addr != "" {
 		cfg.Addrs = strings.Split(addr, ",")
 	}

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"log/slog"
 	"mime"
 	"os"
 	"slices"
@@ -65,6 +66,9 @@ func jobResults(a *command.App) *cobra.Command {
 		Long:              "Print a job's results as JSON lines or CSV.\n\n" + jobResultsHelp,
 		Example:           "  framedb job results ./photos detect -o csv > boxes.csv\n  framedb job results corpus/docs/ words",
 		ValidArgsFunction: completeJob(a),
+		PersistentPreRun: func(cmd *cobra.Command, _ []string) { // readingS3 takes PreRunE
+			a.Logger = slog.New(mixtureWarning{slog.DiscardHandler, cmd.ErrOrStderr()})
+		},
 		RunE: a.RunOnTarget(func(ctx context.Context, s *command.Session, args []string) error {
 			return printJobResults(ctx, s, args, flags)
 		}),
@@ -267,4 +271,22 @@ func writeJSONLine(w io.Writer, v any) error {
 
 	_, err := escaped.WriteTo(w)
 	return err
+}
+
+// mixtureWarning prints the warning about results of several functions, which the client only logs.
+type mixtureWarning struct {
+	slog.Handler
+	stderr io.Writer
+}
+
+func (mixtureWarning) Enabled(_ context.Context, l slog.Level) bool { return l == slog.LevelWarn }
+
+func (w mixtureWarning) Handle(_ context.Context, record slog.Record) error {
+	for attr := range record.Attrs {
+		if parts, _ := attr.Value.Any().([]string); attr.Key == "differences" {
+			what := command.JoinSet(", which differ in ", "the results come from several functions", strings.Join(parts, ", "))
+			fmt.Fprintf(w.stderr, "warning: %s: to compute all with one, run the job with a new --version\n", command.Printable(what))
+		}
+	}
+	return nil
 }
