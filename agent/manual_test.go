@@ -67,6 +67,6 @@ func TestHelpBeginsWithFilesAndEndsWithLowerLevels(t *testing.T) {
 
 	got := strings.Join(slices.Concat(names[:3], []string{"..."}, names[len(names)-6:]), " ")
 	if want := "bucket job object ... frame ingestion lease resolve source storage"; got != want {
-		t.Errorf("got %s, want %s; each command needs a heading in cli/tasks.go", got, want)
+		t.Errorf("got %s, want %s; each command needs a heading in cli/internal/command/root.go", got, want)
 	}
 }

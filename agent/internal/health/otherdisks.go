@@ -34,7 +34,7 @@ type OtherDisks struct {
 
 	mu      sync.Mutex
 	spaces  map[string]freespace.Space // guarded by mu; by path; replaced, never changed
-	refusal error                      // guarded by mu; of checkBodies
+	refusal error                      // guarded by mu; of CheckBodies
 }
 
 func (d *OtherDisks) Measure() {

@@ -18,7 +18,7 @@ import (
 const (
 	// maxCrossing is the rate of raw pixels from other nodes that gets a notice, in bytes a second.
 	maxCrossing = 50e6
-	// meterStep is the time after which a sourceMeter forgets its older half.
+	// meterStep is the time after which a SourceMeter forgets its older half.
 	meterStep = 10 * time.Second
 )
 

@@ -30,7 +30,7 @@ type nodeRow struct {
 	drained bool
 }
 
-// listNodes has the signature of a client method, for listAll.
+// listNodes has the signature of a client method, for ListAll.
 func listNodes(c *client.Client, ctx context.Context) ([]nodeRow, error) {
 	nodes, err := c.Nodes(ctx)
 	if err != nil {

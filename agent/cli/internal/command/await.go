@@ -36,7 +36,7 @@ func StorageState(p *wire.PersistentInstance) RowState {
 // Await watches a row until it matches its spec, it is removed, or wait expires. It calls
 // seen with every state and returns the last one.
 //
-// Errors: errNotYet, ErrConflict (the row was removed meanwhile), or an error from Watch.
+// Errors: ErrNotYet, ErrConflict (the row was removed meanwhile), or an error from Watch.
 func Await[T any](ctx context.Context, c *client.Client, table wire.Table, now T, state func(*T) RowState, wait time.Duration, seen func(*T)) (T, error) {
 	seen(&now)
 	at := state(&now)

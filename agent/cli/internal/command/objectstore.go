@@ -47,7 +47,7 @@ func (s *Session) OpenObjects(ctx context.Context, id wire.FrameDBID) (ObjectSto
 	return ObjectStore{Store: store, ID: id}, err
 }
 
-// AnyAgent begins the URLs of transferClient, which chooses the agent.
+// AnyAgent begins the URLs of TransferClient, which chooses the agent.
 const AnyAgent = "http://agent"
 
 // TransferClient returns a client without a timeout.

@@ -34,7 +34,7 @@ func (a *App) UsesPersonal() bool {
 // Advice makes the commands in a message reach the personal agent, if this command uses it.
 func (a *App) Advice(text string) string { return personal.Advice(a.UsesPersonal()).Address(text) }
 
-// addressedError is an error whose text has passed app.advice.
+// addressedError is an error whose text has passed App.Advice.
 type addressedError struct {
 	error
 	text string

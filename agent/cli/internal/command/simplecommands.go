@@ -19,7 +19,7 @@ type SimpleCommand struct {
 	Run                  Action
 	// Question is asked before run, with %s standing for the arguments. It adds --yes.
 	Question string
-	// HasWait adds --wait, which removeAll reads.
+	// HasWait adds --wait, which RemoveAll reads.
 	HasWait bool
 	// CanKeepData adds --keep-data.
 	CanKeepData bool

@@ -58,7 +58,7 @@ func ExpandHome(path string) (string, error) {
 	return home + "/" + below, nil
 }
 
-// RunOnTarget is like run, for a command whose first argument is a bucket or a directory.
+// RunOnTarget is like Run, for a command whose first argument is a bucket or a directory.
 func (a *App) RunOnTarget(f Action) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		target := Argument(args, 0, "")

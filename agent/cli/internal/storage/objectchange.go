@@ -202,7 +202,7 @@ func totalSize(list []objects.Info) (total int64) {
 	return total
 }
 
-// completeObjects completes the first n arguments with object names; see completeFrom. The shell
+// completeObjects completes the first n arguments with object names; see CompleteFrom. The shell
 // adds no space, because the key may continue.
 func completeObjects(a *command.App, n int, next command.Completion) command.Completion {
 	return func(cmd *cobra.Command, args []string, prefix string) ([]cobra.Completion, cobra.ShellCompDirective) {

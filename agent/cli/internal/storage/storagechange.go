@@ -345,7 +345,7 @@ func readPassword(cmd *cobra.Command, name string) (string, error) {
 	return password, nil
 }
 
-// withUnstoredForInstances follows an action that removes the instances in its arguments with noteUnstored.
+// withUnstoredForInstances follows an action that removes the instances in its arguments with NoteUnstored.
 func withUnstoredForInstances(run command.Action) command.Action {
 	return func(ctx context.Context, s *command.Session, args []string) error {
 		err := run(ctx, s, args)
