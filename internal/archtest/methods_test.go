@@ -5,6 +5,7 @@ package archtest
 import (
 	"go/ast"
 	"go/parser"
+	"go/token"
 	"go/types"
 	"path/filepath"
 	"strings"
@@ -15,9 +16,13 @@ const maxMethods = 60
 
 func TestAgentHasNoTypeWithTooManyMethods(t *testing.T) {
 	methods := map[string]int{}
-	for file, tree := range sources(t, parser.SkipObjectResolution) {
-		if !isBelow(file, "agent") || strings.HasSuffix(file, "_test.go") {
+	for _, file := range pagesBelow(t, "../../agent", ".go") {
+		if strings.HasSuffix(file, "_test.go") {
 			continue
+		}
+		tree, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
 		}
 
 		for _, decl := range tree.Decls {
