@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import os
 
@@ -15,13 +16,17 @@ class InputFolder:
 
     def _is_other(self, recorded: str) -> bool:
         """Report whether a checkpoint's folder exists beside this one. Otherwise the project has only moved."""
-        if recorded == self.path:
+        if not self.path or recorded == self.path:
             return False
         if self.path.startswith("s3://"):
             return recorded.startswith("s3://")  # the job's keys may not allow a look
 
+        with contextlib.suppress(OSError, ValueError):  # either may be gone
+            if os.path.samefile(recorded, self.path):  # noqa: PTH121
+                return False
+
         try:
             with os.scandir(recorded) as entries:
-                return any(entries) and not os.path.samefile(recorded, self.path)  # noqa: PTH121
+                return any(entries)
         except (OSError, ValueError):
-            return False
+            return os.path.isdir(recorded)  # noqa: PTH112 - it may be another user's

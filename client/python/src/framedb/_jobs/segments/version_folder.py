@@ -175,6 +175,10 @@ class VersionFolder:
             note = "%r is new, and gets the answers that the agent already has, without calls: %s"
             self.warn_once(note, str(self.path), "for another model, give a new version= or another job name")
 
+    def end_refill(self) -> None:
+        """Follow a run's first comparison. What it imports later, as after a lost connection, are its own answers."""
+        self._is_new = False
+
     def warn_of_difference(self, key: str, is_replaced: bool) -> None:
         note = "the agent and checkpoint_dir have different answers, as for %r. "
         if is_replaced:

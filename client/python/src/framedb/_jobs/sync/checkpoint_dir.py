@@ -44,6 +44,7 @@ class CheckpointDir:
             if self._has_other_version(run.version):  # the agent hides what it still has of the run's version
                 take_over(run)
             sync.reconcile()
+            sync.folder.end_refill()
 
             checkpoints = run.checkpoints = sync.checkpoints(function)
             if change := checkpoints.change():
@@ -132,7 +133,11 @@ class CheckpointDir:
         with explaining():
             self._prepare_to_delete()
             versions = [unquote(one.name.removeprefix("version-")) for one in version_folders(self.root, self.job)]
-            plans = [self._sync(version).plan_redo(None, "files" not in self.agent.scope) for version in versions]
+            with_absent, directory = "files" not in self.agent.scope, self.agent.directory
+
+            # The agent keeps the listing of a deleted directory, but cannot read its files.
+            is_gone = with_absent and directory.startswith("/") and not Path(directory).exists()
+            plans = [self._sync(version).plan_redo([] if is_gone else None, with_absent) for version in versions]
 
             changed = self.agent.request("DELETE", "")
             for cancel in plans:

@@ -96,14 +96,17 @@ class FileSync:
         self, inputs: Iterator[tuple[Message, bytes]], keys: list[str] | None, takes_all: bool
     ) -> Iterator[str]:
         matching, own = set[str](), set(map(self._calls.relative, keys or ()))  # an outdated input is not listed
+        former, spared = set[str](), set[str]()  # a copy has the ID of its original
         for item, _ in inputs:
             own.add(self._calls.relative(item["key"]))
             matching.update(self._calls.call(item, used) for used in self._index.uses)
             if found := self._calls.of_result(item):
-                yield found.id
+                if self._calls.call(item, found.used) in ("", found.call):
+                    yield found.id
+                else:  # the file has changed since
+                    former.add(found.id)
 
         covers = self._agent.coverage()
-        former, spared = set[str](), set[str]()  # a copy has the ID of its original
         for _, record in self.folder.records(ANSWERS):
             if not (found := Checkpoint.of(record.head)):
                 continue
