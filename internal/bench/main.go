@@ -38,7 +38,7 @@ var groups = []group{
 	{"stored", measureStored}, {"objects", measureObjects}, {"local", measureLocal}, {"s3", measureS3}, {"consensus", measureConsensus}, {"failover", measureFailover}, {"tls", measureTLS},
 	{"fleet", measureFleet}, {"hops", measureHops}, {"batch", measureBatch}, {"job", measureJob},
 	{"links", measureLinks}, {"files", measureFiles}, {"recording", measureRecording}, {"busy", measureBusy}, {"personal", measurePersonal},
-	{"distant", measureDistant}, {"replicas", measureReplicas},
+	{"distant", measureDistant}, {"replicas", measureReplicas}, {"masters", measureMasters},
 }
 
 // bench holds the flags and the results. Like a test, a measurement stops at its first
@@ -98,13 +98,13 @@ func (b *bench) parseFlags(args []string) error {
 	f.StringVar(&b.pythonDir, "python-dir", "client/python", "the Python client")
 	f.StringVar(&b.binary, "agent", "bin/framedb", "the framedb binary")
 	f.StringVar(&b.releasePython, "release-python", "", "the folder client/python of a release, with which the group job compares table()")
-	f.StringVar(&b.release, "release", "", "the framedb binary of a release, with which the groups delivery, hops and files compare")
+	f.StringVar(&b.release, "release", "", "the framedb binary of a release, with which the groups delivery, hops, files and masters compare")
 	f.StringVar(&b.tidbServer, "tidb-server", "", "the path of a tidb-server that replaces MariaDB in the group objects")
 	f.StringVar(&b.bufferPool, "buffer-pool", "64M", "MariaDB's buffer pool; the default is the process driver's")
 	f.IntVar(&b.rounds, "rounds", 15, "rounds of each comparison")
 	f.DurationVar(&b.slot, "slot", 120*time.Millisecond, "how long each side runs in a round, 10ms to 10s")
 	f.IntVar(&b.starts, "starts", 5, "how often to start the agent")
-	f.IntVar(&b.kills, "kills", 20, "how often to kill the leader")
+	f.IntVar(&b.kills, "kills", 20, "how often to kill the leader, or a master")
 	f.IntVar(&b.agents, "agents", 3, "agents of the group fleet, 3 to 50")
 	f.IntVar(&b.cameras, "cameras", 16, "cameras of the groups recording and busy, 1 to 64")
 	f.IntVar(&b.objects, "objects", 0, "objects of a job that the group job compares with one of 100,000, such as 1000000; also the files of a larger tree for the group links")

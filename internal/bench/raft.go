@@ -15,14 +15,20 @@ import (
 // startDeployment starts three agents with one cluster, and returns them with their
 // API addresses.
 func (b *bench) startDeployment() (agents []*agent, addrs []string) {
+	agents, addrs = b.newDeployment()
+	b.start(agents...)
+	b.createCluster(agents[0], 1)
+	return agents, addrs
+}
+
+// newDeployment prepares three agents without starting them.
+func (b *bench) newDeployment() (agents []*agent, addrs []string) {
 	for i := range 3 {
 		a, host, name := b.newAgent(), fmt.Sprint("127.0.0.", i+1), fmt.Sprint("node-", i+1)
 		agents, addrs = append(agents, a), append(addrs, host+":15000")
 		a.args = append(a.args, "--advertise", host, "--listen", addrs[i], "--node-name", name, "--node-tag", name, "--join", "127.0.0.1:15002", "--expect", "3")
 		a.env = append(a.env, "FRAMEDB_RAFT_BIND="+host+":15001", "FRAMEDB_GOSSIP_BIND="+host+":15002")
 	}
-	b.start(agents...)
-	b.createCluster(agents[0], 1)
 	return agents, addrs
 }
 
