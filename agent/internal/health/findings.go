@@ -125,7 +125,7 @@ func (n *Parts) deadLetterFindings() []wire.Finding {
 		return nil
 	}
 	return []wire.Finding{{Grade: wire.GradeWrong, Check: findings.Ingest, Node: n.Node,
-		What: fmt.Sprintf("node %s could not store %s: each is too large for its cluster's max_memory, or its key is taken in the new target",
+		What: fmt.Sprintf("node %s could not store %s: each is too large for its cluster's max_memory, or a new target has refused it",
 			n.Node, findings.Count(frames, "acknowledged frame")),
 		Remedy:  "The dead-letter directory has their data. Send again what is still needed, and delete that directory.",
 		Command: shell.Join("ls", "-R", dir)}}
