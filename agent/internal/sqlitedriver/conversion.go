@@ -173,13 +173,13 @@ func (f *folder) copyRows(ctx context.Context, password deploy.StoragePassword, 
 
 // removeMarker first syncs the folder, so that no power cut brings back what it had before.
 func (f *folder) removeMarker() error {
-	if err := atomicfile.SyncDir(f.path); err != nil {
+	if err := atomicfile.TrySyncDir(f.path); err != nil {
 		return err
 	}
 	if err := os.Remove(f.marker()); err != nil {
 		return err
 	}
-	return atomicfile.SyncDir(f.dir())
+	return atomicfile.TrySyncDir(f.dir())
 }
 
 // discardCopy frees the space of a conversion that has not finished. If that fails, the marker stays.

@@ -163,7 +163,7 @@ func (f *folder) create() error {
 	if err := sqlitedb.Create(f.file()); err != nil {
 		return err
 	}
-	return atomicfile.SyncDir(f.path)
+	return atomicfile.TrySyncDir(f.path)
 }
 
 // applyServer first finishes a conversion that was killed before its last step.
@@ -232,5 +232,5 @@ func (f *folder) moveAside() (string, error) {
 	} else if err != nil {
 		return "", err
 	}
-	return kept, atomicfile.SyncDir(f.path)
+	return kept, atomicfile.TrySyncDir(f.path)
 }

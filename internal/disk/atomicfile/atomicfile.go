@@ -54,21 +54,24 @@ func replace(path, part string, r io.Reader, mode fs.FileMode, flag int) error {
 		return err
 	}
 	dir, _ := filepath.Split(path) // Dir would drop a link that ".." follows
-	return SyncDir(dir + ".")
+	return TrySyncDir(dir + ".")
 }
 
 // SyncDir makes the creations, renames and removals in a directory survive a power failure.
 func SyncDir(path string) error {
 	dir, err := os.Open(path)
-	if errors.Is(err, fs.ErrPermission) { // a directory that may be written but not listed cannot be synced
-		return nil
-	}
 	if err != nil {
 		return err
 	}
-	defer dir.Close()
-	if err := dir.Sync(); !errors.Is(err, syscall.EINVAL) { // some network file systems cannot
-		return err
+	return errors.Join(dir.Sync(), dir.Close())
+}
+
+// TrySyncDir is like [SyncDir], but accepts a directory that cannot be synced: one that may be
+// written but not listed, or one on some network file systems.
+func TrySyncDir(path string) error {
+	err := SyncDir(path)
+	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EINVAL) {
+		return nil
 	}
-	return nil
+	return err
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
+	"syscall"
 	"testing"
 )
 
@@ -14,8 +15,14 @@ func TestSyncDirIgnoresOnlyWhatCannotBeSynced(t *testing.T) {
 		filepath.Join(dir, "missing"): fs.ErrNotExist,
 		"/proc":                       nil, // its fsync fails with EINVAL
 	} {
-		if got := SyncDir(path); !errors.Is(got, want) {
+		if got := TrySyncDir(path); !errors.Is(got, want) {
 			t.Errorf("%s: got %v, want %v", path, got, want)
 		}
+	}
+}
+
+func TestSyncDirFailsWhereNothingCanBeSynced(t *testing.T) {
+	if got := SyncDir("/proc"); !errors.Is(got, syscall.EINVAL) {
+		t.Errorf("got %v, want EINVAL", got)
 	}
 }

@@ -53,7 +53,7 @@ func InitDirectory(dir string) error {
 	if owner, isKnown := info.Sys().(*syscall.Stat_t); isKnown && os.Geteuid() == 0 {
 		_ = os.Lchown(folder, int(owner.Uid), int(owner.Gid))
 	}
-	return d.explain(atomicfile.SyncDir(dir))
+	return d.explain(atomicfile.TrySyncDir(dir))
 }
 
 // Probe returns the error of a directory that is not mounted. It does nothing for S3.
@@ -159,7 +159,7 @@ func commitHead(root *os.Root, incoming, key string) error {
 
 func syncFolders(root *os.Root, names ...string) error {
 	for _, name := range names {
-		if err := atomicfile.SyncDir(filepath.Join(root.Name(), name)); err != nil {
+		if err := atomicfile.TrySyncDir(filepath.Join(root.Name(), name)); err != nil {
 			return err
 		}
 	}
