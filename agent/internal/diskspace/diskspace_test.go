@@ -19,7 +19,7 @@ func TestLimitGivesFrameDBItsShareAndNeverLessThanTheLowest(t *testing.T) {
 	for others := int64(0); others <= 100; others++ {
 		for own := int64(0); own <= 100-others; own++ {
 			free := 100 - others - own
-			u := &usage{Space: freespace.Space{100 * percent, free * percent}, bytes: [kinds]int64{Objects: own * percent}}
+			u := &usage{Space: freespace.Space{Size: 100 * percent, Free: free * percent}, bytes: [kinds]int64{Objects: own * percent}}
 			d := &Disk{usage: u}
 
 			minFree, _ := d.Limit(onKubernetes)
