@@ -472,7 +472,8 @@ def test_merged_directories_give_the_oldest_answer(any_parts: Project) -> None:
 def test_layout_rebuilds_a_result_without_its_file(any_parts: Project, first: Any) -> None:
     def rebuilt() -> list[bytes]:
         index = BlockIndex(VersionFolder(str(any_parts.root), any_parts.folder.name, "1"))
-        return [data.read(1 << 20) for _, _, data in layouts.newest_results(index, bool)]
+        keys = {found.block.key for found in index.all_blocks()}
+        return [data.read(1 << 20) for _, _, data in layouts.newest_results(index, keys, lambda _: True)]
 
     any_parts.run(**first)
     any_parts.run()

@@ -199,7 +199,8 @@ def test_segment_fuzz_gives_no_wrong_answer(version: VersionFolder, monkeypatch:
         else:
             spares = SpareAnswers(blocks, lambda _: False, has_fields=False)
             assert {found.text for found in table(blocks).lines()} <= set(map(line, range(6)))
-            assert not list(newest_results(blocks, bool))
+            keys = {found.block.key for found in blocks.all_blocks()}
+            assert not list(newest_results(blocks, keys, lambda _: True))
             for n in range(3):
                 assert file_answer(files, n) in (None, b"%d" % n)
                 assert {found.text for found in spares.take(bytes.fromhex(name_of(n)))} <= {line(n)}
