@@ -119,6 +119,9 @@ class Call(Task):
             if len(returned) != len(arguments):
                 self.has_wrong_count = True
                 run.batch.wrong_counts.add(len(returned))
+            elif run.batch.may_fit_by_chance(len(returned)):  # another call has shown that meanwhile
+                self.has_wrong_count = True
+                raise ValueError(f"the function returns {len(returned)} results for other batch sizes too")
             values = list(map(feed.collect, check_batch(returned, len(arguments), feed.noun)))
         finally:
             self.deadline = math.inf

@@ -109,6 +109,8 @@ class OpenObjects:
 
         owner.pending -= 1
         owner.counter.computed += 1
+        if owner.counter.wants_estimate:  # the next read may be many calls away
+            owner.counter.estimate(self._kind, owner.item)
         self._note_if_done(owner)
 
     def _note_if_done(self, owner: PartWorker) -> None:
