@@ -17,9 +17,14 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
-const mastersPassword = "password-of-the-benchmark"
+const (
+	mastersPassword = "password-of-the-benchmark"
+	// betweenKills is the least time that an owner leaves between two failovers.
+	betweenKills = 5 * time.Second
+)
 
 // measureMasters measures the start and the failover of a cluster without backup, in both layouts of processes.
 func measureMasters(b *bench) {
@@ -60,7 +65,11 @@ func (b *bench) killMasters(label, binary string, acrossNodes bool) {
 	}
 
 	var pauses []float64
-	for range b.kills {
+	for kill := range b.kills {
+		if kill > 0 {
+			retry.Sleep(b.ctx, betweenKills)
+		}
+
 		var pid int
 		a.await(b.ctx, func(ctx context.Context) (err error) {
 			pid, err = readyMasterPID(ctx, a.api)
