@@ -17,8 +17,12 @@ func TestSmallClusterIsNearlyEmptyUntilItHasData(t *testing.T) {
 	defer cluster.Close()
 
 	to := &clusterDestination{cluster: cluster}
+
+	// For up to a second, Redis counts the buffers of new connections and large requests as data.
+	// So all commands are short, and share one connection.
+	rdb := servers.Servers[0].Client()
 	run := func(args ...any) {
-		if err := servers.Servers[0].Client().Do(t.Context(), args...).Err(); err != nil {
+		if err := rdb.Do(t.Context(), args...).Err(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -36,7 +40,7 @@ func TestSmallClusterIsNearlyEmptyUntilItHasData(t *testing.T) {
 		t.Error("with another limit: got true, want false")
 	}
 
-	run("SET", "frame", make([]byte, maxMemory/8))
+	run("SETRANGE", "frame", maxMemory/8, "x")
 	if to.IsNearlyEmpty(t.Context(), maxMemory) {
 		t.Error("with a frame: got true, want false")
 	}
