@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/redis/go-redis/v9"
@@ -17,8 +18,7 @@ import (
 // startRepaired starts a server, and first cuts a torn end off its backup. Until then, the tear
 // itself records that the member should not be the master.
 func (a *clusterApply) startRepaired(ctx context.Context, st launch) error {
-	hasBackup := st.kind == redisServer && a.spec.Backup
-	if hasBackup {
+	if st.kind == redisServer && a.spec.Backup {
 		kept, err := appendonly.Repair(st.dir)
 		if err != nil {
 			return fmt.Errorf("cut the torn end of the backup in %s: %w", st.dir, err)
@@ -28,11 +28,19 @@ func (a *clusterApply) startRepaired(ctx context.Context, st launch) error {
 		}
 	}
 
-	err := a.start(ctx, st.server, st.conf)
-	if err != nil && hasBackup && !appendonly.Inspect(st.dir).Changed.IsZero() {
-		return fmt.Errorf("%w; if its backup is damaged, move %s away, which gives up this member's copy", err, filepath.Join(st.dir, "appendonlydir"))
+	return a.start(ctx, st.server, st.conf)
+}
+
+// loadFailure matches the last line that Redis logs when it cannot load a backup.
+var loadFailure = regexp.MustCompile(`reading the append only file|AOF loading aborted|rdb file reading failure`)
+
+// withBackupRemedy adds the ways out to the last log line of a member in dir, if that line blames the backup.
+func withBackupRemedy(logged, dir string) string {
+	if !loadFailure.MatchString(logged) {
+		return logged
 	}
-	return err
+	return fmt.Sprintf("%s; if another member has an intact backup, move %s away, which gives up this member's copy; "+
+		"otherwise copy that folder, and repair it with redis-check-aof --fix", logged, filepath.Join(dir, "appendonlydir"))
 }
 
 // deleteUnusedBackups deletes the files of the members that have the data in memory, and have stopped

@@ -251,7 +251,7 @@ const startLogBytes = 1 << 20
 // loggedCause returns the error in the server's log that has ended its start, and its cure if one is known.
 func (s server) loggedCause() (cause, cure string) {
 	if s.kind != tidbServer && s.kind != mariadbServer {
-		return lastLine(s.log()), ""
+		return withBackupRemedy(lastLine(s.log()), s.dir), ""
 	}
 
 	output, err := tail(s.log(), startLogBytes)
