@@ -99,8 +99,13 @@ func followAgentLog(t *testing.T, node string) *bufio.Scanner {
 
 // asAgent runs redis-cli in a pod with the agents' login.
 func asAgent(t *testing.T, pod, command string) string {
+	return must(t, redisAsAgent(pod, command)...)
+}
+
+// redisAsAgent returns the arguments of kubectl that run a command of Redis as the agents' user.
+func redisAsAgent(pod, command string) []string {
 	const script = `REDISCLI_AUTH=$(cat /etc/framedb/peer-password) redis-cli --user framedb-agent `
-	return must(t, "-n", namespace, "exec", pod, "-c", "sentinel", "--", "sh", "-c", script+command)
+	return []string{"-n", namespace, "exec", pod, "-c", "sentinel", "--", "sh", "-c", script + command}
 }
 
 // overAMinute is more than ten times the cluster's down_after_ms.

@@ -46,8 +46,7 @@ func (m ledgerMember) start(t *testing.T) {
 
 // redis returns the reply to a command, or the failure.
 func (m ledgerMember) redis(command string) string {
-	const script = `REDISCLI_AUTH=$(cat /etc/framedb/peer-password) redis-cli --user framedb-agent `
-	out, err := kubectl("-n", namespace, "exec", m.pod(), "-c", "sentinel", "--", "sh", "-c", script+command)
+	out, err := kubectl(redisAsAgent(m.pod(), command)...)
 	if err != nil {
 		return err.Error()
 	}

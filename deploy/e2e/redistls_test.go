@@ -10,10 +10,9 @@ import (
 	"testing"
 )
 
-// redisTLS switches a running cluster to TLS and back, with the same pods and the same data.
+// redisTLS gives the agents a certificate for Redis, and switches clusters to it.
 // The agents use TLS already, with the authority in dir.
 func redisTLS(t *testing.T, byTLS *http.Client, dir string) {
-	const name = "secure"
 	if err := os.Link(dir+"/tls.key", dir+"/ca.key"); err != nil {
 		t.Fatal(err)
 	}
@@ -21,6 +20,12 @@ func redisTLS(t *testing.T, byTLS *http.Client, dir string) {
 	must(t, "-n", namespace, "create", "secret", "tls", "framedb-redis-tls", "--cert="+dir+"/localhost_redis.crt", "--key="+dir+"/localhost_redis.key")
 	inProduction(t, byTLS, "overlays/production+redis-tls")
 
+	switchRedisTLS(t, "secure", "3")
+	switchRedisTLS(t, "secure-one", "1")
+}
+
+// switchRedisTLS switches a running cluster to TLS and back, with the same pods and the same data.
+func switchRedisTLS(t *testing.T, name, members string) {
 	agent := strings.TrimSpace(must(t, "-n", namespace, "get", "pods", "-l", "app=framedb-agent", "--field-selector", "spec.nodeName=node1", "-o", "name"))
 	cluster := func(args ...string) {
 		t.Helper()
@@ -31,7 +36,7 @@ func redisTLS(t *testing.T, byTLS *http.Client, dir string) {
 		script := `REDISCLI_AUTH=$(cat /etc/framedb/redis-password) redis-cli ` + command
 		return strings.TrimSpace(must(t, "-n", namespace, "exec", name+"-redis-node-0", "-c", "redis", "--", "sh", "-c", script))
 	}
-	cluster("create", name, "--replicas", "3", "--wait", "3m")
+	cluster("create", name, "--replicas", members, "--wait", "3m")
 	defer cluster("remove", name, "--yes")
 	pods := podUIDs(t, name)
 	redis("set frame kept")

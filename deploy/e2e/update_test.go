@@ -22,6 +22,7 @@ func TestClusterUpdateEndsAndKeepsTheDataOfPods(t *testing.T) {
 			c := newUpdatedCluster(t, fmt.Sprint("of-", members), members)
 			c.changeEachSetting(t)
 			c.scale(t, scaled)
+			c.change(t, "update --backup=false")
 		})
 	}
 }
@@ -47,8 +48,7 @@ func newUpdatedCluster(t *testing.T, name string, members int) *updatedCluster {
 
 func (c *updatedCluster) objectPath() string { return "/v1/framedbs/" + c.name + "/objects/kept" }
 
-// changeEachSetting leaves two switches to other tests: backupswitch_test.go turns backup off, and
-// redistls_test.go has agents with a certificate for Redis.
+// changeEachSetting leaves TLS to redistls_test.go, whose agents have a certificate for Redis.
 func (c *updatedCluster) changeEachSetting(t *testing.T) {
 	for _, update := range []string{
 		`{"tls": true}`, `{"across_nodes": true}`, `{"quorum": 4}`, `{"replicas": 0}`,
