@@ -48,7 +48,7 @@ func TestVersionNamesTheCommitAndTakesJSON(t *testing.T) {
 	}
 }
 
-func TestHelpBeginsWithFilesAndEndsWithLowerLevels(t *testing.T) {
+func TestHelpBeginsWithTheStoreAndEndsWithLowerLevels(t *testing.T) {
 	t.Parallel()
 	root := cli.NewRoot("")
 	AddCommands(root)
@@ -65,8 +65,33 @@ func TestHelpBeginsWithFilesAndEndsWithLowerLevels(t *testing.T) {
 		names = append(names, match[1])
 	}
 
-	got := strings.Join(slices.Concat(names[:3], []string{"..."}, names[len(names)-6:]), " ")
-	if want := "bucket job object ... frame ingestion lease resolve source storage"; got != want {
+	got := strings.Join(slices.Concat(names[:7], []string{"..."}, names[len(names)-3:]), " ")
+	if want := "bucket cluster ingestion instance object source storage ... frame lease resolve"; got != want {
 		t.Errorf("got %s, want %s; each command needs a heading in cli/internal/command/root.go", got, want)
+	}
+}
+
+func TestGuessedCommandsNameOnesThatExist(t *testing.T) {
+	t.Parallel()
+	for guess, want := range map[string]string{
+		"members": "node list", "leader": "raft status", "nodes": "node list", "ls": "object ls", "put": "object put",
+		"get": "object get", "mapping": "source list", "describe": "cluster info", "server": "agent", "ui": "open",
+	} {
+		root := cli.NewRoot("")
+		AddCommands(root)
+		var out strings.Builder
+		root.SetErr(&out)
+		root.SetArgs([]string{guess})
+		code := cli.Execute(t.Context(), root)
+
+		advice := regexp.MustCompile(`did you mean (` + want + `.*)\?`).FindStringSubmatch(out.String())
+		if code != 2 || advice == nil {
+			t.Fatalf("%s: got exit code %d and %q, want 2 and %q", guess, code, &out, want)
+		}
+		for line := range strings.SplitSeq(advice[1], " or ") {
+			if _, rest, err := root.Find(strings.Fields(line)); err != nil || len(rest) > 0 {
+				t.Errorf("%s: got the advice %q, want a command", guess, line)
+			}
+		}
 	}
 }

@@ -86,6 +86,7 @@ func TestTranscript(t *testing.T) {
 		"storage password archive --file nowhere", "storage info nope", "ingestion set cam-1 --sizes axb", "ingestion set cam-1 --queue-key q", "ingestion set cam-1 --directory /in", "frame put cam-1 - --size 8x8",
 		"source metadata cam-1 --sizes axb", "frame put cam-1 - --size 0x8", "frame get cam-1 k -o json", "frame rm cam-1 x",
 		"frame rm cam-1 ref__cam-2?0?0__9", "frame rm cam-1 cam-1?0?0__9__8x8",
+		"instance list", "node info node1", "node info node2 -o json", "node info nope", "object cat a/b -o json", "object cat a/",
 	} {
 		// Commands that follow events are interrupted when they have printed the last one.
 		lines := map[string]int{"events": 4, "events -o json": 4, "source watch cam-1": 2}[line]

@@ -10,7 +10,7 @@ import (
 
 // AddCommands adds the commands of this subject to root.
 func AddCommands(a *command.App, root *cobra.Command) {
-	root.AddCommand(clusterCommand(a), nodeCommand(a), raftCommand(a), eventsCommand(a))
+	root.AddCommand(clusterCommand(a), instanceCommand(), nodeCommand(a), raftCommand(a), eventsCommand(a))
 
 	type api = *client.Client
 	a.AddSimpleCommands(root, []command.SimpleCommand{
@@ -22,6 +22,8 @@ func AddCommands(a *command.App, root *cobra.Command) {
 			Complete: a.CompleteClusters(-1), Question: "Remove %s with all data?", HasWait: true, Run: command.RemoveAll(removeCluster)},
 
 		{Group: "node", Use: "list", Aliases: "ls", Short: "List the nodes that run an agent", Run: command.ListAll(listNodes, nodeTable)},
+		{Group: "node", Use: "info NODE", Aliases: "show", Short: "Show a node, what its agent owns, and the instances on it",
+			Complete: a.CompleteFrom(1, command.NodeNames, nil), Run: command.ByName(describeNode, printNode)},
 		{Group: "node", Use: "remove NODE", Aliases: "rm", Short: "Remove a node that is permanently gone",
 			Long:     "The node is removed from Raft and the stored state. Its agent must have stopped;\nif it starts again, it registers again. Clusters with backup whose data is on the node\nare recreated empty on other nodes. Its clusters of cluster create --each-node are\nremoved, and their sources move as with cluster remove.",
 			Complete: a.CompleteFrom(1, command.NodeNames, nil), Question: "Forget node %s, and give up the data of its clusters?", Run: command.ByName(api.RemoveNode, printForgotten)},
@@ -30,6 +32,8 @@ func AddCommands(a *command.App, root *cobra.Command) {
 		{Group: "raft", Use: "transfer [NODE]", Short: "Transfer leadership to the given voter, or to the most up-to-date one",
 			Complete: a.CompleteFrom(1, command.NodeNames, nil), Run: command.ByName(api.TransferLeadership, printLeader)},
 
+		{Group: "instance", Use: "list", Aliases: "ls", Short: "List all FrameDB IDs with their roles, nodes and URLs",
+			Run: command.ListAll(listInstances, instanceTable)},
 		{Use: "resolve ID", Short: "Print the URL of an instance", Long: "The name of a cluster stands for its master.",
 			Example:  "  framedb resolve cameras-redis-node-0\n  framedb resolve cameras-redis-node-0 -o json",
 			Complete: a.CompleteFrom(1, command.InstanceNames, nil), Run: command.ByName(api.Resolve, command.OneRow(instanceTable))},

@@ -30,6 +30,10 @@ type nodeRow struct {
 	drained bool
 }
 
+func (r *nodeRow) state() string {
+	return DrainState(r.Alive, r.Draining, r.drained) + NodeMarks(r.Ephemeral, r.Cordoned, r.Deleted)
+}
+
 // listNodes has the signature of a client method, for ListAll.
 func listNodes(c *client.Client, ctx context.Context) ([]nodeRow, error) {
 	nodes, err := c.Nodes(ctx)
@@ -73,8 +77,7 @@ func nodeRows(nodes []wire.Node, members []wire.Member) []nodeRow {
 func nodeTable(s *command.Session, rows []nodeRow) {
 	t := command.NewTable(s.Out, "NODE", "ADDRESS", "TAGS", "LABEL", "STATE", "RAFT", "OWNED", "VERSION")
 	for _, r := range rows {
-		state := DrainState(r.Alive, r.Draining, r.drained) + NodeMarks(r.Ephemeral, r.Cordoned, r.Deleted)
-		t.Row(r.Name, r.Address, command.Join(r.Tags), r.Label, state, RaftRole(r.Leader, r.Voter), r.Owned, r.Version)
+		t.Row(r.Name, r.Address, command.Join(r.Tags), r.Label, r.state(), RaftRole(r.Leader, r.Voter), r.Owned, r.Version)
 	}
 	t.Flush()
 }

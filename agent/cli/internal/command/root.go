@@ -112,12 +112,13 @@ func groupByTask(root *cobra.Command) {
 	root.InitDefaultHelpCmd()
 
 	for _, task := range []struct{ title, commands string }{
-		{"Process and store files:", "bucket object job"},
+		{"Store data in memory or on disk:", "cluster bucket storage instance object source ingestion"},
+		{"Process files:", "job"},
 		{"Process and record cameras:", "camera consume group recording ingest"},
 		{"See what happens:", "open status doctor events demo"},
-		{"Run a deployment:", "agent backup cluster node raft export apply certs deploy"},
+		{"Run a deployment:", "agent backup node raft export apply certs deploy"},
 		{"About this program:", "help completion version"},
-		{"Lower-level commands:", "source storage frame lease ingestion resolve"},
+		{"Lower-level commands:", "frame lease resolve"},
 	} {
 		root.AddGroup(&cobra.Group{ID: task.title, Title: task.title})
 		for _, cmd := range root.Commands() {

@@ -148,6 +148,10 @@ func showHelp(cmd *cobra.Command, args []string) error {
 
 // suggest prefers the commands of that name one level down, such as "bucket link" for "link".
 func suggest(cmd *cobra.Command, name string) (suggestions []string) {
+	if known := meantByGuess(name); known != nil && !cmd.HasParent() {
+		return known
+	}
+
 	for _, group := range cmd.Commands() {
 		for _, sub := range group.Commands() {
 			if sub.Name() == name && sub.IsAvailableCommand() {
@@ -160,6 +164,22 @@ func suggest(cmd *cobra.Command, name string) (suggestions []string) {
 		return suggestions
 	}
 	return cmd.SuggestionsFor(name)
+}
+
+// meantByGuess returns the commands for a word that users know from Consul, kubectl or mc.
+func meantByGuess(word string) []string {
+	return map[string][]string{
+		"members":  {"node list"},
+		"nodes":    {"node list"},
+		"leader":   {"raft status"},
+		"ls":       {"object ls", "instance list"},
+		"put":      {"object put"},
+		"get":      {"object get", "instance list"},
+		"mapping":  {"source list", "source map"},
+		"describe": {"cluster info", "bucket info", "node info"},
+		"server":   {"agent"},
+		"ui":       {"open"},
+	}[word]
 }
 
 // Must panics if building the command tree fails, which is a programming error.

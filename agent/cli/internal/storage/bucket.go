@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -13,7 +14,7 @@ import (
 )
 
 func bucketCommand(a *command.App) *cobra.Command {
-	return command.Group("bucket", "Link existing files, and create, check and remove buckets, which keep objects",
+	return command.Group("bucket", "Create, inspect and remove buckets, which keep objects on disk, and link existing files",
 		bucketLink(a), bucketScan(a), bucketUnlink(a), bucketCreate(a), bucketUpdate(a), bucketAdopt(a), bucketCheck(a), bucketRepair(a))
 }
 
@@ -55,20 +56,47 @@ func bucketTable(s *command.Session, all []wire.Bucket) {
 	t := command.NewTable(s.Out, "BUCKET", "BYTES", "SIZE", "WHERE", "COPIES", "STATE")
 	for i := range all {
 		b := &all[i]
-
-		bytes := ""
-		if b.Bytes != nil {
-			bytes = command.FormatBytes(*b.Bytes)
-		}
-		copies := "unknown"
-		if b.Copies > 0 {
-			copies = fmt.Sprint(b.Copies)
-		}
-
-		t.Row(b.ID, bytes, b.Bodies.Size, placeOfBodies(b.Bodies), copies, s.Advice(bucketState(b)))
+		t.Row(b.ID, usedBytes(b), b.Bodies.Size, placeOfBodies(b.Bodies), knownCopies(b), s.Advice(bucketState(b)))
 	}
 	t.Flush()
 	linkTable(s, all)
+}
+
+func bucketDetails(s *command.Session, all *[]wire.Bucket) {
+	for i, b := range *all {
+		if i > 0 {
+			fmt.Fprintln(s.Out)
+		}
+
+		t := command.NewTable(s.Out)
+		t.Row("Bucket", b.ID)
+		t.Row("State", s.Advice(bucketState(&b)))
+		t.Row("Bytes", usedBytes(&b))
+		t.Row("Size", cmp.Or(b.Bodies.Size, "no limit"))
+		t.Row("Where", placeOfBodies(b.Bodies))
+		t.Row("Copies", knownCopies(&b))
+		t.Row("Set", b.Bodies.Set)
+		t.Row("Database", command.JoinSet(" ", string(b.Status.Engine), b.Status.Version))
+		t.Row("Backup", backupLine(&b.PersistentInstance))
+		t.Row("Owner", b.Status.Owner)
+		t.Flush()
+	}
+	linkTable(s, *all)
+}
+
+// usedBytes returns "" for a bucket that did not answer.
+func usedBytes(b *wire.Bucket) string {
+	if b.Bytes == nil {
+		return ""
+	}
+	return command.FormatBytes(*b.Bytes)
+}
+
+func knownCopies(b *wire.Bucket) string {
+	if b.Copies == 0 {
+		return "unknown"
+	}
+	return fmt.Sprint(b.Copies)
 }
 
 func placeOfBodies(b *wire.Bodies) string {

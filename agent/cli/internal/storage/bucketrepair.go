@@ -66,7 +66,8 @@ version. It exits with 1 unless it knows that all objects are as before. Run the
 again; they compute only the missing results.
 
 It changes nothing unless framedb status advises it. Repeat it to resume it.`,
-		Example: "  framedb bucket repair corpus",
+		Example:           "  framedb bucket repair corpus",
+		ValidArgsFunction: a.CompleteFrom(1, command.BucketNames, nil),
 		RunE: a.Run(func(ctx context.Context, s *command.Session, args []string) error {
 			return repairBucket(ctx, s, wire.FrameDBID(args[0]), target, wait)
 		}),

@@ -18,6 +18,9 @@ func AddCommands(a *command.App, root *cobra.Command) {
 
 		{Group: "bucket", Use: "list", Aliases: "ls", Short: "List the buckets with their sizes, locations and copies, and their links",
 			Long: "COPIES is what FrameDB knows of. It cannot count those of a store or a database.", Run: listBuckets},
+		{Group: "bucket", Use: "info NAME", Aliases: "show", Short: "Show a bucket with its size, database, backup and links",
+			Long:     "The name of a set stands for all its members, so -o json prints a list.",
+			Complete: a.CompleteFrom(1, command.BucketNames, nil), Run: command.ByName(api.BucketsNamed, bucketDetails)},
 		{Group: "bucket", Use: "remove NAME...", Aliases: "rm delete", Short: "Remove buckets with their objects",
 			Long:     "The name of a set stands for all its members.\n" + command.RemovalHelp,
 			Complete: a.CompleteFrom(-1, command.BucketNames, nil), Question: "Remove %s with all data?", HasWait: true, CanKeepData: true, Run: withUnstoredForInstances(removeBuckets)},

@@ -15,9 +15,9 @@ import (
 )
 
 func objectCommand(a *command.App) *cobra.Command {
-	cmd := command.Group("object", "Put, get, list, copy and delete the objects of a bucket",
-		objectPutCommand(a), objectGet(a), objectStat(a), objectList(a), objectRemove(a), objectCopy(a))
-	cmd.Long = `Put, get, list, copy and delete the objects of a bucket.
+	cmd := command.Group("object", "Put, get, list, copy and delete objects, in memory or on disk",
+		objectPutCommand(a), objectGet(a), objectCat(a), objectStat(a), objectList(a), objectRemove(a), objectCopy(a))
+	cmd.Long = `Put, get, list, copy and delete objects, in memory or on disk.
 
 An object is named BUCKET/KEY. The key is used literally and may contain slashes. A key
 that ends with a slash, or is empty, stands for all objects with that prefix, like a

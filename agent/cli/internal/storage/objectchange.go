@@ -17,9 +17,15 @@ import (
 	"github.com/framedb/framedb/internal/storage/objectdir"
 )
 
+// objectRemoval holds the flags of object rm.
+type objectRemoval struct {
+	recursive bool
+	parallel  int
+	replicas  int
+}
+
 func objectRemove(a *command.App) *cobra.Command {
-	var recursive bool
-	var parallel int
+	var flags objectRemoval
 	cmd := &cobra.Command{
 		Use:               "rm BUCKET/KEY...",
 		Aliases:           []string{"remove"},
@@ -28,15 +34,16 @@ func objectRemove(a *command.App) *cobra.Command {
 		Example:           "  framedb object rm corpus/crops/7.png\n  framedb object rm -r corpus/crops/",
 		ValidArgsFunction: completeObjects(a, -1, nil),
 		RunE: a.Run(func(ctx context.Context, s *command.Session, args []string) error {
-			if err := checkParallel(s, parallel); err != nil {
+			if err := cmp.Or(checkParallel(s, flags.parallel), checkReplicas(s, flags.replicas)); err != nil {
 				return err
 			}
-			return removeObjects(ctx, s, args, recursive, parallel)
+			return removeObjects(ctx, s, args, flags)
 		}),
 	}
-	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "all objects below a key that ends with a slash")
+	cmd.Flags().BoolVarP(&flags.recursive, "recursive", "r", false, "all objects below a key that ends with a slash")
 	addFramesFlag(cmd)
-	addParallelFlag(cmd, &parallel)
+	addParallelFlag(cmd, &flags.parallel)
+	addReplicasFlag(cmd, &flags.replicas)
 	return cmd
 }
 
@@ -47,7 +54,7 @@ type deletion struct {
 	listed bool // found by a listing, so it may be gone already
 }
 
-func removeObjects(ctx context.Context, s *command.Session, args []string, recursive bool, parallel int) error {
+func removeObjects(ctx context.Context, s *command.Session, args []string, flags objectRemoval) error {
 	var all []deletion
 	stores := map[wire.FrameDBID]command.ObjectStore{}
 	for _, arg := range args {
@@ -55,7 +62,7 @@ func removeObjects(ctx context.Context, s *command.Session, args []string, recur
 		if err == nil && !n.IsDirectory() {
 			err = objects.Key(n.Key).Validate()
 		}
-		if err == nil && n.IsDirectory() && !recursive {
+		if err == nil && n.IsDirectory() && !flags.recursive {
 			err = fmt.Errorf("%s is a prefix: give -r to delete its objects", n)
 		}
 		if err != nil {
@@ -84,18 +91,18 @@ func removeObjects(ctx context.Context, s *command.Session, args []string, recur
 			all = append(all, deletion{at, o.Key, true})
 		}
 	}
-	if recursive && len(all) > 0 {
+	if flags.recursive && len(all) > 0 {
 		if err := s.Confirm(ctx, fmt.Sprintf("Delete %s?", command.Plural(len(all), "object"))); err != nil {
 			return err
 		}
 	}
-	return deleteAll(ctx, s, all, parallel)
+	return deleteAll(ctx, s, all, flags)
 }
 
-func deleteAll(ctx context.Context, s *command.Session, all []deletion, parallel int) error {
+func deleteAll(ctx context.Context, s *command.Session, all []deletion, flags objectRemoval) error {
 	t := newTransfer(s, "deleting", "deleted", len(all), -1)
-	eachObject(ctx, t, parallel, all, func(ctx context.Context, v deletion) {
-		err := v.store.Delete(ctx, v.key, objects.Condition{})
+	eachObject(ctx, t, flags.parallel, all, func(ctx context.Context, v deletion) {
+		err := v.store.DeleteWith(ctx, v.key, objects.DeleteOptions{Replicas: flags.replicas})
 		if v.listed && errors.Is(err, wire.ErrNotFound) {
 			err = nil
 		}
@@ -108,21 +115,37 @@ func objectCopy(a *command.App) *cobra.Command {
 	var ifAbsent bool
 	var parallel int
 	cmd := &cobra.Command{
-		Use:   "cp FROM-BUCKET/KEY TO-BUCKET/KEY",
-		Short: "Copy objects within a bucket or to another one",
+		Use:   "cp FROM TO",
+		Short: "Copy objects between instances, or from and to local files",
 		Long: `Copy an object, or with a key that ends with a slash all objects below it, within
 an instance or to any other. Metadata and what is left of the time to live are
 copied, too. In a directory, an object that already exists with the same bytes is
 skipped, so an interrupted copy can be repeated. One with other bytes is replaced
 and counted, unless --if-absent is given. A linked file becomes an ordinary object.
-It has no checksum to compare, so it is never skipped.`,
-		Example:           "  framedb object cp corpus/crops/7.png corpus/best.png\n  framedb object cp corpus/ archive/2026/",
-		ValidArgsFunction: completeObjects(a, 2, nil),
+It has no checksum to compare, so it is never skipped.
+
+FROM and TO are BUCKET/KEY. One of them may be a local path that begins with . or /.
+The command then works like object put or object get.`,
+		Example: "  framedb object cp corpus/crops/7.png corpus/best.png\n  framedb object cp corpus/ archive/2026/\n" +
+			"  framedb object cp ./clip.mp4 archive/clips/",
+		ValidArgsFunction: completeObjectsOrPaths(a),
 		RunE: a.Run(func(ctx context.Context, s *command.Session, args []string) error {
 			if err := checkParallel(s, parallel); err != nil {
 				return err
 			}
-			return copyObjects(ctx, s, args[0], args[1], objects.Condition{IfAbsent: ifAbsent}, parallel)
+
+			from, to := args[0], args[1]
+			switch {
+			case isLocalPath(from) && isLocalPath(to):
+				return command.Usagef(s.Cmd, "both arguments are local paths: give BUCKET/KEY for FROM or TO")
+			case isLocalPath(from):
+				return putObjects(ctx, s, to, from, objectPut{ifAbsent: ifAbsent, parallel: parallel})
+			case isLocalPath(to) && ifAbsent:
+				return command.Usagef(s.Cmd, "--if-absent does not protect local files: omit it")
+			case isLocalPath(to):
+				return getObjects(ctx, s, args, parallel)
+			}
+			return copyObjects(ctx, s, from, to, objects.Condition{IfAbsent: ifAbsent}, parallel)
 		}),
 	}
 	cmd.Flags().BoolVar(&ifAbsent, "if-absent", false, "fail if the object exists")
@@ -131,12 +154,33 @@ It has no checksum to compare, so it is never skipped.`,
 	return cmd
 }
 
+// isLocalPath is false for every BUCKET/KEY, because an ID begins with a letter or a digit.
+func isLocalPath(arg string) bool { return strings.HasPrefix(arg, ".") || strings.HasPrefix(arg, "/") }
+
+func completeObjectsOrPaths(a *command.App) command.Completion {
+	return func(cmd *cobra.Command, args []string, prefix string) ([]cobra.Completion, cobra.ShellCompDirective) {
+		if isLocalPath(prefix) {
+			return command.CompleteFiles(cmd, args, prefix)
+		}
+		return completeObjects(a, 2, nil)(cmd, args, prefix)
+	}
+}
+
+// parseCopyArgument reminds the user of the rule for local paths.
+func parseCopyArgument(arg string) (objectdir.Name, error) {
+	name, err := objectdir.Parse(arg)
+	if err != nil {
+		return name, fmt.Errorf("%w; begin a local path with ./ or /", err)
+	}
+	return name, nil
+}
+
 func copyObjects(ctx context.Context, s *command.Session, from, to string, cond objects.Condition, parallel int) error {
-	src, err := objectdir.Parse(from)
+	src, err := parseCopyArgument(from)
 	if err != nil {
 		return command.Usage(s.Cmd, err)
 	}
-	dst, err := objectdir.Parse(to)
+	dst, err := parseCopyArgument(to)
 	if err != nil {
 		return command.Usage(s.Cmd, err)
 	}

@@ -42,22 +42,28 @@ place of an object's file is replaced, and a device or a pipe is an error.`,
 			"  framedb object get corpus/data.tar - | tar x",
 		ValidArgsFunction: completeObjects(a, 1, command.CompleteFiles),
 		RunE: a.Run(func(ctx context.Context, s *command.Session, args []string) error {
-			from, err := objectdir.Parse(args[0])
-			if err != nil {
-				return command.Usage(s.Cmd, err)
-			}
-			if err := checkParallel(s, parallel); err != nil {
-				return err
-			}
-			if from.IsDirectory() {
-				return getDirectory(ctx, s, from, command.Argument(args, 1, "."), parallel)
-			}
-			return getObject(ctx, s, args[0], command.Argument(args, 1, "-"))
+			return getObjects(ctx, s, args, parallel)
 		}),
 	}
 	addFramesFlag(cmd)
 	addParallelFlag(cmd, &parallel)
 	return cmd
+}
+
+// getObjects takes the arguments of object get.
+func getObjects(ctx context.Context, s *command.Session, args []string, parallel int) error {
+	from, err := objectdir.Parse(args[0])
+	if err != nil {
+		return command.Usage(s.Cmd, err)
+	}
+	if err := checkParallel(s, parallel); err != nil {
+		return err
+	}
+
+	if from.IsDirectory() {
+		return getDirectory(ctx, s, from, command.Argument(args, 1, "."), parallel)
+	}
+	return getObject(ctx, s, args[0], command.Argument(args, 1, "-"))
 }
 
 func getObject(ctx context.Context, s *command.Session, arg, file string) error {
@@ -69,7 +75,7 @@ func getObject(ctx context.Context, s *command.Session, arg, file string) error 
 	case file == "-" && s.Cmd.Flags().Changed("output"):
 		return command.Usagef(s.Cmd, "--output does not apply to object data: give a FILE, or omit --output")
 	case file == "-" && s.Terminal(s.Out):
-		return command.Usagef(s.Cmd, "an object is not written to a terminal: give a FILE")
+		return command.Usagef(s.Cmd, "an object is not written to a terminal: give a FILE, or print text with framedb object cat")
 	}
 	if st, err := os.Stat(file); err == nil && st.IsDir() {
 		file = filepath.Join(file, from.Base())

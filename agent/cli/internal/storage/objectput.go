@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -29,6 +30,7 @@ type objectPut struct {
 	ttl         time.Duration
 	ifAbsent    bool
 	parallel    int
+	replicas    int
 }
 
 func objectPutCommand(a *command.App) *cobra.Command {
@@ -43,7 +45,8 @@ object becomes visible only when it is complete.
 In a directory, an object that already exists with the same bytes and metadata is
 skipped, so a repeated put sends only what differs. Symlinks to files are followed.
 Anything else that is not a file is left out, and the command then fails. The
-content type is guessed from the name unless it is given.`,
+content type is guessed from the name unless it is given. With --replicas, nothing is
+skipped.`,
 		Example: "  framedb object put corpus/crops/7.png crop.png\n  framedb object put corpus/crops/ ./crops --ttl 24h\n" +
 			"  tar c data | framedb object put corpus/data.tar -",
 		ValidArgsFunction: completeObjects(a, 1, command.CompleteFiles),
@@ -57,6 +60,7 @@ content type is guessed from the name unless it is given.`,
 	f.DurationVar(&o.ttl, "ttl", 0, "time until the object expires, such as 24h (default: never)")
 	f.BoolVar(&o.ifAbsent, "if-absent", false, "fail if the object exists")
 	addParallelFlag(cmd, &o.parallel)
+	addReplicasFlag(cmd, &o.replicas)
 	return cmd
 }
 
@@ -83,7 +87,7 @@ func putObjects(ctx context.Context, s *command.Session, object, file string, o 
 	if err != nil {
 		return command.Usage(s.Cmd, err)
 	}
-	if err := checkParallel(s, o.parallel); err != nil {
+	if err := cmp.Or(checkParallel(s, o.parallel), checkReplicas(s, o.replicas)); err != nil {
 		return err
 	}
 	sources, err := sourcesOf(s, to, file)
@@ -110,7 +114,7 @@ func putObjects(ctx context.Context, s *command.Session, object, file string, o 
 	t := newTransfer(s, "writing", "written", len(sources), total)
 	t.noteStored(at.ID, stored)
 	put := func(ctx context.Context, src source) { t.end(putObject(ctx, s, at, src, o, stored, t)) }
-	if at.REST != nil {
+	if at.REST != nil && o.replicas == 0 { // a batch cannot wait for replicas
 		sources = putSmallFiles(ctx, s, at.ID, sources, o, stored, t)
 	}
 	if at.REST == nil && !s.Cmd.Flags().Changed("parallel") {
@@ -207,7 +211,8 @@ func putObject(ctx context.Context, s *command.Session, at command.ObjectStore, 
 		}
 		defer f.Close()
 		in = f
-		if info, listed := stored[src.key]; listed && o.describes(info, src) {
+		// The replicas may lack an object that the master lists.
+		if info, listed := stored[src.key]; listed && o.replicas == 0 && o.describes(info, src) {
 			same, err := hasBytes(f, info)
 			if same {
 				t.count(src.size)
@@ -233,6 +238,7 @@ func putObject(ctx context.Context, s *command.Session, at command.ObjectStore, 
 
 func (o objectPut) options(src source) objects.PutOptions {
 	opts := objects.PutOptions{ContentType: o.contentType, User: o.meta, TTL: o.ttl, Condition: objects.Condition{IfAbsent: o.ifAbsent}}
+	opts.Replicas = o.replicas
 	if opts.ContentType == "" {
 		opts.ContentType = typeByName(src)
 	}

@@ -35,6 +35,17 @@ func checkParallel(s *command.Session, n int) error {
 	return nil
 }
 
+func addReplicasFlag(cmd *cobra.Command, n *int) {
+	cmd.Flags().IntVar(n, "replicas", 0, "in a cluster, wait until this many replicas have each change; the master does not count")
+}
+
+func checkReplicas(s *command.Session, n int) error {
+	if n < 0 || n >= wire.MaxReplicas {
+		return command.Usagef(s.Cmd, "--replicas %d: give 0 to %d", n, wire.MaxReplicas-1)
+	}
+	return nil
+}
+
 // TransferResult is the result for one object.
 type TransferResult struct {
 	Object string `json:"object"` // <framedb-id>/<key>
