@@ -86,6 +86,21 @@ func (o observer) Round(elapsed time.Duration, err error) {
 // Published implements instance.Observer.
 func (o observer) Published(n int) { o.a.metrics.published.Add(float64(n)) }
 
+// UsedMemory returns the bytes that the master of each cluster of this node used when it was last observed.
+// A cluster whose master did not answer is missing.
+func (a *Actors) UsedMemory() map[wire.ClusterName]int64 {
+	used := map[wire.ClusterName]int64{}
+	for name, record := range a.records.all() {
+		members, _ := record.Seen()
+		for _, m := range members {
+			if m.Answers() && m.Info.Role == wire.RoleMaster {
+				used[name] = max(used[name], m.Info.UsedMemory) // a restarted member is an empty master at first
+			}
+		}
+	}
+	return used
+}
+
 // redisGauges exports the last observed state of the members of clusters with metrics
 // enabled. Collecting does not contact Redis.
 type redisGauges struct {

@@ -197,6 +197,7 @@ func (a *agent) start(ctx context.Context) error {
 		sweepDeletedNodes,
 		watchAddresses,
 		watchClocks,
+		watchSizes,
 		registerHealth,
 		serve,
 		notifySystemd,

@@ -145,3 +145,13 @@ func watchSpace(_ context.Context, a *agent) error {
 	})
 	return nil
 }
+
+func watchSizes(_ context.Context, a *agent) error {
+	sizes := &health.Sizes{Node: a.node, View: a.store.View, Usage: a.objects.Usage, IsIdle: a.buckets.IsIdle, UsedMemory: a.actors.UsedMemory}
+	a.runLoop("sizes", func(ctx context.Context) {
+		for retry.Sleep(ctx, retry.NextTick(health.SizesInterval)) {
+			sizes.Measure(ctx)
+		}
+	})
+	return a.metrics.Register(sizes)
+}

@@ -24,6 +24,7 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/s3"
 	"github.com/framedb/framedb/httpapi/internal/status"
 	"github.com/framedb/framedb/httpapi/internal/thumbnail"
+	"github.com/framedb/framedb/httpapi/internal/traffic"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/fleet/placement"
@@ -40,6 +41,7 @@ type sharedDeps struct {
 	control    *control.Service
 	planner    *placement.Planner
 	clusters   *clusterpool.Pool
+	traffic    *traffic.Meter
 	peerClient *http.Client // sends requests to other agents
 
 	frameMemory  *web.Budget // bytes of frames in transit
@@ -63,6 +65,7 @@ func newSharedDeps(cfg *Config) (s sharedDeps, err error) {
 		answers: web.NewBudget(web.MaxAnswerBytes), listings: web.NewBudget(maxListings),
 	}
 	s.stopping, s.stop = context.WithCancel(context.Background())
+	s.traffic = traffic.NewMeter(func() *state.View { return cfg.Store.View() })
 	s.planner = placement.NewPlanner(cfg.Driver, cfg.Members, s.clusters)
 	if raft, reachesAgents := cfg.Raft.(placement.Raft); reachesAgents {
 		s.planner.AskLeader(raft)
@@ -77,7 +80,7 @@ func newSharedDeps(cfg *Config) (s sharedDeps, err error) {
 	s.web, err = web.New(web.Config{
 		Node: cfg.Node, Tokens: cfg.Tokens.inner(), PageHosts: cfg.PageHosts, AuditFile: cfg.AuditFile, Members: cfg.Members,
 		Ready: cfg.Ready, Logger: cfg.Logger, Registerer: cfg.Registerer, Passwords: cfg.passwords,
-		Deployment: func() string { return cfg.Store.Deployment() }, Freshen: s.control.Freshen,
+		Deployment: func() string { return cfg.Store.Deployment() }, Freshen: s.control.Freshen, Traffic: s.traffic,
 		Advice:  personal.Advice(cfg.Agent.IsPersonal),
 		Answers: s.answers, MaxStreams: min(maxStreams, int64(cfg.connections())/2), Stopping: s.stopping,
 	})
@@ -163,7 +166,7 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 	})
 	buckets := s3.New(s3.Config{
 		Store: cfg.Store, Objects: cfg.Objects, Tokens: cfg.Tokens.inner(), Logger: cfg.Logger, Web: s.web, Control: s.control, Memory: s.objectMemory,
-		URL: cfg.S3URL, Domains: cfg.S3Domains, Origins: cfg.S3Origins, Guard: guard, Stopping: s.stopping,
+		URL: cfg.S3URL, Domains: cfg.S3Domains, Origins: cfg.S3Origins, Guard: guard, Traffic: s.traffic, Stopping: s.stopping,
 	})
 	jobs := jobapi.New(jobapi.Config{
 		Node: cfg.Node, View: func() *state.View { return cfg.Store.View() }, Alive: s.control.Alive, Buckets: cfg.Agent.Buckets, Logger: cfg.Logger,

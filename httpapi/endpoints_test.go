@@ -247,6 +247,8 @@ func endpoints() []endpoint {
 		{method: "GET", route: "/healthz", path: "/healthz", status: 200},
 		{method: "GET", route: "/readyz", path: "/readyz", status: 200},
 		{method: "GET", route: "/metrics", path: "/metrics", status: 200},
+		{method: "GET", route: "/debug/pprof", path: "/debug/pprof", status: 404},
+		{method: "GET", route: "/debug/pprof/*profile", path: "/debug/pprof/heap", status: 404},
 		{method: "GET", route: "/openapi.json", path: "/openapi.json", status: 200},
 	}
 }

@@ -153,6 +153,9 @@ func New(cfg Config) (*Server, error) {
 	if err := s.status.RegisterMetrics(cfg.Registerer); err != nil {
 		return nil, err
 	}
+	if err := cfg.Registerer.Register(s.traffic); err != nil {
+		return nil, err
+	}
 	s.http = cfg.newHTTPServer(s.engine())
 	s.s3 = cfg.newHTTPServer(s.buckets)
 	return s, nil

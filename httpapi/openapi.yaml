@@ -2958,6 +2958,26 @@ paths:
       tags: [agent]
       summary: Prometheus metrics
       responses: {'200': {description: metrics, content: {text/plain: {schema: {type: string}}}}, default: *failure}
+  /debug/pprof:
+    get:
+      operationId: listProfiles
+      tags: [agent]
+      summary: List the agent's Go profiles; only on the unix socket
+      responses: {'200': {description: one name in each line, content: {text/plain: {schema: {type: string}}}}, default: *failure}
+  /debug/pprof/{profile}:
+    get:
+      operationId: getProfile
+      tags: [agent]
+      summary: A profile for go tool pprof, or a trace; only on the unix socket
+      parameters:
+        - {name: profile, in: path, required: true, description: 'such as profile (CPU time), heap, goroutine or trace', schema: {type: string}}
+        - {name: seconds, in: query, description: 'how long to record profile (default 30) or trace (default 1, at most 10)', schema: {type: integer, minimum: 1, maximum: 300}}
+        - {name: debug, in: query, description: 1 or 2 return the other profiles as text, schema: {type: integer, minimum: 0, maximum: 2, default: 0}}
+      responses:
+        '200':
+          description: the profile
+          content: {application/octet-stream: {schema: {type: string, format: binary}}, text/plain: {schema: {type: string}}}
+        default: *failure
   /openapi.json:
     get:
       operationId: openapi

@@ -8,6 +8,7 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/resources"
 	"github.com/framedb/framedb/httpapi/internal/status"
+	"github.com/framedb/framedb/httpapi/internal/traffic"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/storage/keyloan"
 )
@@ -180,16 +181,16 @@ func (s *Server) v1Routes() []web.Route {
 		web.Writer.Post("/v1/leases/:lease/put-back", web.Strict(s.frames.PutBack, "decrements")),
 		web.Writer.Post("/v1/leases/:lease/release", web.Strict(s.frames.ReleaseLease)),
 
-		web.Reader.Get("/v1/framedbs/:framedb_id/objects", s.objects.ListObjects).Narrow(web.InstanceInPath),
-		web.Reader.Get("/v1/framedbs/:framedb_id/tar", s.objects.GetTar).Narrow(web.InstanceInPath),
-		web.Reader.Post("/v1/framedbs/:framedb_id/get-many", web.Strict(s.objects.GetMany, "keys")).Narrow(web.InstanceInPath),
-		web.Writer.Post("/v1/framedbs/:framedb_id/put-many", s.objects.PutMany).Narrow(web.InstanceInPath),
+		web.Reader.Get("/v1/framedbs/:framedb_id/objects", s.objects.ListObjects).Narrow(web.InstanceInPath).Counted(traffic.List),
+		web.Reader.Get("/v1/framedbs/:framedb_id/tar", s.objects.GetTar).Narrow(web.InstanceInPath).Counted(traffic.GetMany),
+		web.Reader.Post("/v1/framedbs/:framedb_id/get-many", web.Strict(s.objects.GetMany, "keys")).Narrow(web.InstanceInPath).Counted(traffic.GetMany),
+		web.Writer.Post("/v1/framedbs/:framedb_id/put-many", s.objects.PutMany).Narrow(web.InstanceInPath).Counted(traffic.PutMany),
 		web.Reader.Get("/v1/framedbs/:framedb_id/thumbnail", s.objects.Thumbnail).Narrow(web.InstanceInPath),
 		web.Reader.Get("/v1/framedbs/:framedb_id/outcomes", s.jobs.ObjectOutcomes).Narrow(web.InstanceInPath),
-		web.Reader.Get("/v1/framedbs/:framedb_id/objects/*key", s.objects.GetObject).Narrow(web.InstanceInPath),
-		web.Reader.Head("/v1/framedbs/:framedb_id/objects/*key", s.objects.HeadObject).Narrow(web.InstanceInPath),
-		web.Writer.Put("/v1/framedbs/:framedb_id/objects/*key", s.objects.PutObject).Narrow(web.InstanceInPath),
-		web.Writer.Delete("/v1/framedbs/:framedb_id/objects/*key", s.objects.DeleteObject).Narrow(web.InstanceInPath),
+		web.Reader.Get("/v1/framedbs/:framedb_id/objects/*key", s.objects.GetObject).Narrow(web.InstanceInPath).Counted(traffic.Get),
+		web.Reader.Head("/v1/framedbs/:framedb_id/objects/*key", s.objects.HeadObject).Narrow(web.InstanceInPath).Counted(traffic.Head),
+		web.Writer.Put("/v1/framedbs/:framedb_id/objects/*key", s.objects.PutObject).Narrow(web.InstanceInPath).Counted(traffic.Put),
+		web.Writer.Delete("/v1/framedbs/:framedb_id/objects/*key", s.objects.DeleteObject).Narrow(web.InstanceInPath).Counted(traffic.Delete),
 
 		web.Reader.Get("/v1/jobs", s.jobs.ListJobs).Narrow(web.AnyScope),
 		web.Reader.Get("/v1/jobs/:bucket/:name", s.jobs.GetJob).Narrow(s.jobs.BucketInPath),
@@ -226,6 +227,11 @@ func (s *Server) agentRoutes() []web.Route {
 	if s.cfg.Agent.IsPersonal {
 		metrics.Role = web.Reader // they have the names of the user's directories and cameras
 	}
+	profiles := func(path string) web.Route {
+		r := web.Early(path, s.status.Profile) // an agent that does not get ready is worth a profile
+		r.Role = web.Admin
+		return r
+	}
 
 	return []web.Route{
 		web.Reader.Get("/v1/status", s.status.Status).Narrow(web.BriefOnly).ForConsumers(),
@@ -249,6 +255,8 @@ func (s *Server) agentRoutes() []web.Route {
 		web.Early("/healthz", s.status.Health),
 		web.Early("/readyz", s.status.Ready),
 		metrics,
+		profiles("/debug/pprof"),
+		profiles("/debug/pprof/*profile"),
 		web.Early("/openapi.json", openapiPage()),
 	}
 }

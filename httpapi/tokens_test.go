@@ -85,6 +85,8 @@ func requiredRole(e endpoint) string {
 		return "reader"
 	case slices.Contains(forWriters, e.String()):
 		return "writer"
+	case strings.HasPrefix(e.route, "/debug/pprof"):
+		return "admin"
 	case e.method == "GET", e.method == "HEAD":
 		return "reader"
 	}

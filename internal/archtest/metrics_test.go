@@ -26,6 +26,7 @@ var metricSections = []struct {
 }{
 	{"The agent", nil},
 	{"Raft and gossip", []string{"raft_", "gossip_", "agents_"}},
+	{"Traffic and size of each instance", []string{"instance_"}},
 	{"Clusters", []string{"cluster", "redis_", "routing_"}},
 	{"Persistent instances and backups", []string{"storage_", "bucket_", "object_", "backup_"}},
 	{"Reference counts", []string{"refcount_"}},

@@ -77,7 +77,7 @@ func noMatch() error {
 // before that gets an error status. Corruption found later closes the connection before
 // Content-Length is reached.
 func (d *download) send(c *gin.Context) error {
-	out := web.NewSender(c.Writer, func() { d.begin(c) })
+	out := web.NewSender(c.Writer, func() { d.begin(c) }).CountIn(web.SeriesOf(c))
 	_, err := d.reader.WriteTo(out)
 	if err == nil && !out.Begun() {
 		d.begin(c)

@@ -53,7 +53,7 @@ func (s *Service) GetMany(c *gin.Context, in *objectstream.Keys) (web.Reply, err
 			"there are %d, and at most %d are allowed: ask for the others in another request", len(in.Keys), objectstream.MaxObjects))
 	}
 
-	sender := web.NewSender(c.Writer, func() { web.StartBody(c, http.StatusOK, objectstream.ContentType) })
+	sender := web.NewSender(c.Writer, func() { web.StartBody(c, http.StatusOK, objectstream.ContentType) }).CountIn(web.SeriesOf(c))
 	out := bufio.NewWriterSize(sender, answerBuffer)
 	g := &batchGet{Service: s, c: c, id: id, store: s.cfg.Objects.Store(id), out: out, stream: objectstream.NewWriter(out)}
 

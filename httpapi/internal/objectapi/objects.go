@@ -209,7 +209,8 @@ func (s *Service) PutObject(c *gin.Context) (web.Reply, error) {
 		return web.Reply{}, err
 	}
 	defer room.Release()
-	info, err := at.store.Put(c.Request.Context(), at.key, room.Reader(web.NewUpload(c.Writer, c.Request)), opts)
+	body := web.NewUpload(c.Writer, c.Request).CountIn(web.SeriesOf(c))
+	info, err := at.store.Put(c.Request.Context(), at.key, room.Reader(body), opts)
 	return objectStored(c, wait, info, err)
 }
 

@@ -79,7 +79,7 @@ func (s *Service) PutMany(c *gin.Context) (web.Reply, error) {
 	p.buffer = buffer.Bytes[:0]
 
 	c.Request.Body = http.MaxBytesReader(web.Unwrap(c.Writer), c.Request.Body, objectstream.MaxPutStream)
-	err = p.storeAll(ctx, objectstream.NewReader(web.NewUpload(c.Writer, c.Request)))
+	err = p.storeAll(ctx, objectstream.NewReader(web.NewUpload(c.Writer, c.Request).CountIn(web.SeriesOf(c))))
 	if err != nil {
 		web.DiscardUpload(c.Writer, c.Request)
 	}

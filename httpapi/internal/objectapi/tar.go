@@ -90,7 +90,7 @@ func (s *Service) newTarStream(c *gin.Context) (*tarStream, error) {
 		}
 	}
 
-	sender := web.NewSender(c.Writer, func() { web.StartBody(c, http.StatusOK, objecttar.ContentType) })
+	sender := web.NewSender(c.Writer, func() { web.StartBody(c, http.StatusOK, objecttar.ContentType) }).CountIn(web.SeriesOf(c))
 	out := bufio.NewWriterSize(sender, tarBuffer)
 	return &tarStream{
 		Service: s, c: c, store: s.cfg.Objects.Store(id), last: objects.Key(q.Get("last")),

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/httpapi/internal/traffic"
 	"github.com/framedb/framedb/httpapi/internal/web"
 )
 
@@ -45,6 +46,7 @@ type call struct {
 	bucketInHost bool
 	key          objects.Key
 	store        *objects.Store
+	series       *traffic.Series // nil unless the call is supported and names a bucket
 
 	memory  reservation // nil until the first reserve
 	status  int         // 0 until the response has begun
@@ -58,7 +60,7 @@ func (c *call) payload() (*payload, error) {
 	if c.r.ContentLength == 0 && strings.EqualFold(c.r.Header.Get("Expect"), "100-continue") {
 		c.w.WriteHeader(http.StatusContinue)
 	}
-	return newPayload(web.NewUpload(c.w, c.r), c.r.ContentLength, c.r.Header, c.signatures)
+	return newPayload(web.NewUpload(c.w, c.r).CountIn(c.series), c.r.ContentLength, c.r.Header, c.signatures)
 }
 
 // document reads and parses the request's XML body.
@@ -98,7 +100,7 @@ func (c *call) extendDeadline() {
 // earlier gets an error status. Damage that is found later closes the connection before
 // Content-Length is reached.
 func (c *call) send(r *objects.Reader, begin func()) error {
-	_, err := r.WriteTo(web.NewSender(c.w, begin))
+	_, err := r.WriteTo(web.NewSender(c.w, begin).CountIn(c.series))
 	if err == nil && c.status == 0 {
 		begin()
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/framedb/framedb/httpapi/internal/traffic"
 	"github.com/framedb/framedb/httpapi/internal/web"
 )
 
@@ -91,6 +92,25 @@ func (op *operation) role() web.Role {
 		return web.Reader
 	}
 	return web.Writer
+}
+
+// countsAs returns the call's name in the metrics of instances.
+func (op *operation) countsAs() traffic.Operation {
+	switch op.name {
+	case "PutObject", "UploadPart":
+		return traffic.Put
+	case "GetObject":
+		return traffic.Get
+	case "HeadObject":
+		return traffic.Head
+	case "ListObjects", "ListObjectsV2":
+		return traffic.List
+	case "CopyObject", "UploadPartCopy":
+		return traffic.Copy
+	case "DeleteObject", "DeleteObjects":
+		return traffic.Delete
+	}
+	return traffic.Other
 }
 
 // deletes reports whether the call belongs in the audit log.

@@ -19,6 +19,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/objectguard"
+	"github.com/framedb/framedb/httpapi/internal/traffic"
 	"github.com/framedb/framedb/httpapi/internal/web"
 )
 
@@ -39,6 +40,7 @@ type Config struct {
 	// Web has the REST API's metrics, audit log and checks.
 	Web     *web.Server
 	Control *control.Service
+	Traffic *traffic.Meter
 	// Memory counts the bytes that transfers of objects hold, also those of the REST API.
 	Memory *web.Budget
 	Guard  *objectguard.Guard
@@ -62,6 +64,7 @@ const unreadBodyTimeout = 30 * time.Second
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c := &call{cfg: &h.cfg, completions: &h.completions, ctx: r.Context(), w: w, r: r}
 	done := h.cfg.Web.Track(r)
+	start, outcome := time.Now(), traffic.Answered
 	defer func() {
 		if p := recover(); p != nil {
 			h.cfg.Logger.Error("handler panicked", "method", r.Method, "path", r.URL.Path, "panic", p, "stack", string(debug.Stack()))
@@ -69,6 +72,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		c.release()
 		c.audit()
+		c.series.Finish(outcome, c.status, time.Since(start))
 		if c.op == nil {
 			done("", "s3:unknown", c.caller.Name, c.status)
 		} else {
@@ -79,6 +83,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.NewResponseController(w).SetReadDeadline(time.Now().Add(unreadBodyTimeout))
 	}
 	if err := c.run(); err != nil {
+		outcome = traffic.Failed(c.ctx)
 		c.fail(c.explain(err))
 		c.release()
 		web.LingerAfterRefusal(w, r, c.status)
@@ -103,6 +108,9 @@ func (c *call) run() (err error) {
 	err = c.authenticate(fromAllowedPage)
 	c.takeHeadersFromQuery()
 	c.op = findOperation(c.r, at, c.query)
+	if c.op != nil && at != onService {
+		c.series = c.cfg.Traffic.Series(wire.FrameDBID(c.bucket), traffic.S3, c.op.countsAs())
+	}
 	switch unclear := c.checkAddress(); {
 	case err != nil:
 		return err

@@ -4,6 +4,8 @@ import (
 	"net/http"
 
 	"github.com/gin-gonic/gin"
+
+	"github.com/framedb/framedb/httpapi/internal/traffic"
 )
 
 // Handler answers one request.
@@ -42,6 +44,8 @@ type Route struct {
 	narrow    ScopeCheck // nil refuses narrow tokens
 	consumers bool       // the role Consumer suffices
 	agents    bool       // another agent needs no token
+
+	operation traffic.Operation // empty unless the route is counted
 }
 
 // Narrow opens the route to narrow tokens that pass check. Other routes refuse them.

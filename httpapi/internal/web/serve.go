@@ -11,6 +11,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/traffic"
 )
 
 // Serve wraps a handler with panic recovery, error responses, metrics and the access log.
@@ -20,15 +21,19 @@ func (s *Server) Serve(r Route) gin.HandlerFunc {
 	return func(c *gin.Context) {
 		start := time.Now()
 		s.metrics.inFlight.Inc()
+		series := s.chooseSeries(c, r.operation)
+		outcome := traffic.Answered
 		defer func() {
 			s.metrics.inFlight.Dec()
 			s.recovered(c, recover())
 			elapsed := time.Since(start)
 			m.observe(c.Writer.Status(), elapsed)
+			series.Finish(outcome, c.Writer.Status(), elapsed)
 			s.logAccess(c, r.Path, elapsed)
 		}()
 		rep, err := s.run(c, r)
 		if err != nil {
+			outcome = traffic.Failed(c.Request.Context())
 			s.fail(c, r, err)
 			return
 		}

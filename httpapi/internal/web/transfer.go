@@ -10,6 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/traffic"
 	"github.com/framedb/framedb/internal/storage/leanread"
 	"github.com/framedb/framedb/internal/storage/s3client"
 	"github.com/framedb/framedb/raftstore/state"
@@ -114,6 +115,7 @@ type upload struct {
 	req       *http.Request
 	control   *http.ResponseController
 	allowance allowance
+	series    *traffic.Series
 }
 
 // NewUpload returns the body of r, which ends with an error if the client is too slow.
@@ -128,6 +130,7 @@ func (u *upload) Read(p []byte) (int, error) {
 	u.control.SetReadDeadline(u.allowance.deadline(start))
 	n, err := u.req.Body.Read(p)
 	u.allowance.update(n, time.Since(start))
+	u.series.AddReceived(n)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return n, wire.Errorf(wire.CodeMalformed, "the upload stalled: send at least %d bytes per second on average", objectRate)
 	}
@@ -176,6 +179,7 @@ type sender struct {
 	allowance allowance
 	begin     func()
 	begun     bool
+	series    *traffic.Series
 }
 
 // NewSender returns a writer to w that fails if the client is too slow.
@@ -198,6 +202,7 @@ func (s *sender) Write(b []byte) (written int, err error) {
 		control.SetWriteDeadline(s.allowance.deadline(start))
 		n, err := s.w.Write(b[:min(len(b), sendPiece)])
 		s.allowance.update(n, time.Since(start))
+		s.series.AddSent(n)
 		written += n
 		if err != nil {
 			return written, err

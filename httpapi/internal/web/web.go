@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/traffic"
 	"github.com/framedb/framedb/internal/peers/peerauth"
 	"github.com/framedb/framedb/internal/personal"
 )
@@ -34,6 +35,8 @@ type Config struct {
 	Deployment func() string
 	// Freshen runs before each handler that is not early. It may wait for the store.
 	Freshen func(*gin.Context, Route) error
+	// Traffic counts the requests for objects.
+	Traffic *traffic.Meter
 	// Answers holds MaxAnswerBytes.
 	Answers *Budget
 	// MaxStreams bounds the responses that have no end.

@@ -183,6 +183,14 @@ func TestIngestAcceptsEveryInput(t *testing.T) {
 	p.MustStop()
 }
 
+type dashboardPanel struct {
+	Title   string `json:"title"`
+	Targets []struct {
+		Expr string `json:"expr"`
+	} `json:"targets"`
+	Panels []dashboardPanel `json:"panels"` // of a collapsed row
+}
+
 // dashboardIsDrawn checks that the agent exports every metric that deploy/grafana uses.
 func dashboardIsDrawn(p *agenttest.Agent) {
 	p.T.Helper()
@@ -191,23 +199,25 @@ func dashboardIsDrawn(p *agenttest.Agent) {
 		p.T.Fatal(err)
 	}
 	var board struct {
-		Title  string `json:"title"`
-		UID    string `json:"uid"`
-		Panels []struct {
-			Title   string `json:"title"`
-			Targets []struct {
-				Expr string `json:"expr"`
-			} `json:"targets"`
-		} `json:"panels"`
+		Title  string           `json:"title"`
+		UID    string           `json:"uid"`
+		Panels []dashboardPanel `json:"panels"`
 	}
 	if err := json.Unmarshal(text, &board); err != nil || board.Title == "" || board.UID == "" || len(board.Panels) < 10 {
 		p.T.Fatalf("the dashboard has %d panels: %v", len(board.Panels), err)
 	}
 	exposition := []byte(p.Metrics())
 	name := regexp.MustCompile(`(?:framedb|go|process)_[a-z0-9_]+`)
+	var panels []dashboardPanel
 	for _, panel := range board.Panels {
+		panels = append(append(panels, panel), panel.Panels...)
+	}
+	for _, panel := range panels {
 		for _, target := range panel.Targets {
 			for _, metric := range name.FindAllString(target.Expr, -1) {
+				if metric == "framedb_id" {
+					continue // a label
+				}
 				base := strings.TrimSuffix(metric, "_bucket")
 				// A counter with labels appears only after its first increment.
 				if !bytes.Contains(exposition, []byte("\n"+metric)) && !bytes.Contains(exposition, []byte("# TYPE "+base+" ")) && !lateMetrics[metric] {
@@ -234,6 +244,14 @@ var lateMetrics = map[string]bool{
 	"framedb_group_out_of_order_total": true, "framedb_group_pending_seconds": true, "framedb_group_source_last_frame_seconds": true,
 	"framedb_consumer_work_seconds_bucket": true, "framedb_consumer_frame_age_seconds_bucket": true,
 	"framedb_group_lag_frames": true, "framedb_group_remote_sources": true, "framedb_group_pending_frames": true, // see the package consumers
+
+	// After a request for an object, or a measurement:
+	"framedb_instance_requests_total": true, "framedb_instance_errors_total": true, "framedb_instance_request_seconds_bucket": true,
+	"framedb_instance_received_bytes_total": true, "framedb_instance_sent_bytes_total": true,
+	"framedb_instance_used_bytes": true, "framedb_instance_limit_bytes": true,
+	// For a cluster with metrics:
+	"framedb_redis_up": true, "framedb_redis_used_memory_bytes": true, "framedb_redis_replica_lag_bytes": true,
+	"framedb_redis_ops_per_second": true, "framedb_redis_connected_clients": true, "framedb_redis_keys": true,
 }
 
 // Frames that were acknowledged as durable are stored exactly once after a crash.

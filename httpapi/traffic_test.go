@@ -1,0 +1,65 @@
+package httpapi_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+func (a *api) wantMetrics(lines ...string) {
+	a.t.Helper()
+	page := a.get("/metrics").want(a.t, 200).body
+	for _, line := range lines {
+		if !strings.Contains(page, "\n"+line+"\n") {
+			a.t.Errorf("got no line %s, want it", line)
+		}
+	}
+}
+
+func TestInstanceMetricsCountRESTRequests(t *testing.T) {
+	t.Parallel()
+	a, _ := withRedis(t, 1)
+	const objects = "/v1/framedbs/real/objects"
+	a.do("PUT", objects+"/a", "0123456789").want(t, 201)
+	a.do("PUT", "/v1/framedbs/real-redis-node-0/objects/b", "01234").want(t, 201)
+	a.do("PUT", objects+"/c", "", wire.HeaderCopySource, "real/a").want(t, 201)
+	a.do("GET", objects+"/a", "", "Range", "bytes=0-3").want(t, 206)
+	a.get(objects+"/missing").want(t, 404)
+	many := a.post("/v1/framedbs/real/get-many", `{"keys":["a","b"]}`).want(t, 200)
+	a.do("DELETE", objects+"/a", "").want(t, 204)
+
+	const cluster = `framedb_id="real",kind="memory"`
+	a.wantMetrics(
+		`framedb_build_info{node="n1",version="v1.2.3"} 1`,
+		`framedb_instance_requests_total{api="rest",`+cluster+`,operation="put"} 2`,
+		`framedb_instance_requests_total{api="rest",`+cluster+`,operation="copy"} 1`,
+		`framedb_instance_requests_total{api="rest",`+cluster+`,operation="delete"} 1`,
+		`framedb_instance_request_seconds_count{api="rest",`+cluster+`,operation="get"} 2`,
+		`framedb_instance_received_bytes_total{api="rest",`+cluster+`,operation="put"} 15`,
+		`framedb_instance_sent_bytes_total{api="rest",`+cluster+`,operation="get"} 4`,
+		`framedb_instance_sent_bytes_total{api="rest",`+cluster+`,operation="get_many"} `+fmt.Sprint(len(many.body)),
+		`framedb_instance_errors_total{api="rest",fault="client",`+cluster+`,operation="get"} 1`,
+		`framedb_instance_errors_total{api="rest",fault="server",`+cluster+`,operation="get"} 0`,
+	)
+}
+
+func TestInstanceMetricsNameOnlyExistingInstances(t *testing.T) {
+	a, _, _ := withTokens(t, tokenFile)
+	a.populate()
+	for _, id := range []string{"alpha", "stranger-1", "stranger-2", "stranger%FF"} {
+		a.get("/v1/framedbs/"+id+"/objects/a").want(t, 401)
+	}
+	a.wantMetrics(
+		`framedb_instance_requests_total{api="rest",framedb_id="(unknown)",kind="unknown",operation="get"} 3`,
+		`framedb_instance_requests_total{api="rest",framedb_id="alpha",kind="memory",operation="get"} 1`,
+	)
+
+	a.do("DELETE", "/v1/clusters/alpha", "", "Authorization", "Bearer "+adminToken).want(t, 200)
+	for line := range strings.Lines(a.get("/metrics").body) {
+		if strings.Contains(line, "alpha") || strings.Contains(line, "stranger") {
+			t.Fatalf("got %s, want no series of a removed or unknown instance", line)
+		}
+	}
+}
