@@ -36,13 +36,21 @@ soak: export CGO_ENABLED := 1
 # Tests and benchmarks start mariadbd, which Debian keeps out of an ordinary user's PATH.
 export PATH := $(PATH):/usr/sbin
 
+FIRST_TARGETS := run stop test cluster build install
+
 .PHONY: help
 help: ## Print this list
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@list() { awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST); }; \
+	echo "To use FrameDB:"; for target in $(FIRST_TARGETS); do list | grep "^  $$target "; done; \
+	echo; echo "To develop and release it:"; list | grep -v $(FIRST_TARGETS:%=-e '^  % ')
 
 .PHONY: setup
 setup: ## Install what is missing: Redis, MariaDB, ffmpeg, curl, a C compiler and Python's venv, with apt-get; it removes nothing
 	@deploy/dev/setup.sh
+
+.PHONY: setup-servers
+setup-servers:
+	@deploy/dev/setup.sh servers
 
 .PHONY: build
 build: ## Build bin/framedb
@@ -70,15 +78,15 @@ image: ## Build the container image bin/image/framedb.tar, without Docker (IMAGE
 	@deploy/image.sh $(VERSION) $(IMAGE) bin/image
 
 .PHONY: run
-run: setup build ## Set up, build, start a dev agent, run the demo, leave the agent up
+run: setup-servers build ## Build FrameDB, start an agent in the background, and run the demo
 	@deploy/dev/run.sh
 
 .PHONY: stop
-stop: ## End the agent that `make run` left up, its Redis processes and its data
+stop: ## Stop the agent of `make run` and its servers, and delete their data
 	@deploy/dev/stop.sh
 
 .PHONY: cluster
-cluster: setup build ## Run N=5 agents on this machine as one FrameDB, in the foreground: Ctrl-C ends all
+cluster: setup-servers build ## Run N=5 agents on this machine as one FrameDB, in the foreground: Ctrl-C ends all
 	@exec deploy/dev/cluster.sh $(N)
 
 .PHONY: test-changed test-short

@@ -168,6 +168,39 @@ func TestSetupTurnsOffOnlyTheServicesThatItInstalled(t *testing.T) {
 	})
 }
 
+func TestSetupOfServersOmitsTheToolsOfTests(t *testing.T) {
+	m := newMachine(t, "redis-sentinel redis-benchmark cc python3 ffmpeg", nil)
+	wantOutput(t, m.script(t, "dev/setup.sh", "servers"), false)
+	m.wantCalls(t, aptUpdate, aptInstall+"ffmpeg")
+}
+
+func TestSetupOfServersContinuesWithoutThem(t *testing.T) {
+	for name, change := range map[string]func(programs map[string]string){
+		"no apt-get":        func(p map[string]string) { delete(p, "apt-get") },
+		"no sudo":           func(p map[string]string) { p["id"] = "echo 1000" },
+		"sudo refuses":      func(p map[string]string) { p["id"], p["sudo"] = "echo 1000", "exit 1" },
+		"the update fails":  func(p map[string]string) { p["apt-get"] = "exit 100" },
+		"the install fails": func(p map[string]string) { p["apt-get"] = `[ "$1" = update ]` },
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newMachine(t, "redis-server mariadbd ffmpeg", nil)
+			change(m.programs)
+			wantOutput(t, m.script(t, "dev/setup.sh", "servers"), false, "Continuing without")
+			wantOutput(t, m.script(t, "dev/setup.sh"), true)
+
+			delete(m.programs, "curl")
+			wantOutput(t, m.script(t, "dev/setup.sh", "servers"), true)
+		})
+	}
+}
+
+func TestSetupOfServersInstallsTheOthersBesideAnOldRedis(t *testing.T) {
+	m := newMachine(t, "redis-server ffmpeg", nil)
+	m.programs["apt-cache"] = aptOffering("5:6.0.16-1", "7:5.1.9-0")
+	wantOutput(t, m.script(t, "dev/setup.sh", "servers"), false, "needs 7.0 or later")
+	m.wantCalls(t, aptUpdate, aptInstall+"ffmpeg")
+}
+
 // pathWith returns a directory with these shell scripts, and the system's basic tools.
 func pathWith(t *testing.T, scripts map[string]string) string {
 	t.Helper()

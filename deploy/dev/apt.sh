@@ -12,11 +12,18 @@ die() {
 
 has() { command -v "$1" >/dev/null; }
 
-# apt_update PACKAGE... prepares to install these packages, or ends the script and says how to install them.
+# apt_update PACKAGE... prepares to install these packages, or fails and says how to install them.
 apt_update() {
-  has apt-get || die "missing: $*. This script installs with apt-get only; install them with your system's package manager and run this again"
+  if ! has apt-get; then
+    echo "missing: $*. This script installs with apt-get only; install them with your system's package manager and run this again" >&2
+    return 1
+  fi
+
   if [ "$(id -u)" -ne 0 ]; then
-    has sudo || die "missing: $*. Run as root: apt-get install $*"
+    if ! has sudo || ! sudo apt-get --version >/dev/null; then
+      echo "missing: $*. Run as root: apt-get install $*" >&2
+      return 1
+    fi
     as_root=(sudo --preserve-env=DEBIAN_FRONTEND)
   fi
   "$step" apt-update "Updating the package lists" "${as_root[@]}" apt-get update -q

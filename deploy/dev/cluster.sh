@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
 # Runs N agents on this machine that form one deployment, in the foreground: agent i
-# on 127.0.0.i, API port 5000, node name and node tag node-i. Ctrl-C or SIGTERM
-# ends all of it, the Redis processes too, and removes the data.
+# on 127.0.0.i, API port 5000, node name and node tag node-i. All share the tag node-a.
+# Ctrl-C or SIGTERM ends all of it, the Redis processes too, and removes the data.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 . deploy/dev/env.sh
+. deploy/dev/examples.sh
 
 n=${1:-5}
 [[ $n =~ ^[1-9][0-9]?$ ]] || { echo "give 1 to 99 agents: make cluster N=5" >&2; exit 2; }
@@ -43,7 +44,7 @@ any_alive() {
 start() { # start i
   FRAMEDB_PASSWORD_FILE="$data/password" FRAMEDB_STOP_PROCESSES_ON_EXIT=true \
     bin/framedb agent --dev --data-dir "$data/$1" --advertise "127.0.0.$1" --listen "127.0.0.$1:5000" \
-    --node-name "node-$1" --node-tag "node-$1" --join 127.0.0.1:5002 --join 127.0.0.2:5002 --expect "$n" \
+    --node-name "node-$1" --node-tag "node-$1,node-a" --join 127.0.0.1:5002 --join 127.0.0.2:5002 --expect "$n" \
     >>"$data/$1.log" 2>&1 </dev/null &
   pids[$1]=$!
   disown # or bash would print the whole command after a kill -9
@@ -51,7 +52,7 @@ start() { # start i
 
 await() { # await i: until it is ready
   local j
-  for _ in $(seq 300); do
+  for _ in $(seq 1200); do
     curl -fs "http://127.0.0.$1:5000/readyz" >/dev/null && return 0
     for j in "${!pids[@]}"; do
       alive "$j" || { not_started "$j"; return 1; }
@@ -84,18 +85,34 @@ start_again() { # start_again i
   echo "agent $1 starts (pid ${pids[$1]}, log $data/$1.log)"
 }
 
+all_registered() { [ "$(curl -fs http://127.0.0.1:5000/v1/nodes | grep -o '"node-a"' | wc -l)" -ge "$n" ]; }
+
+create_demo_cluster() { # across three nodes, if there are so many
+  local across=()
+  ((n < 3)) || across=(--across-nodes)
+  for _ in $(seq 1200); do
+    all_registered && break
+    sleep 0.1
+  done
+  bin/framedb cluster create demo --node-tag node-a --wait 5m "${across[@]}" >/dev/null
+  map_example_sources
+}
+
 trap end EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM HUP
 trap 'exit 141' PIPE
 
-head -c 18 /dev/urandom | base64 | tr '+/' '-_' >"$data/password" # shared by all agents
+(umask 077 && head -c 18 /dev/urandom | base64 | tr '+/' '-_' >"$data/password") # shared by all agents
 for i in $(seq "$n"); do start "$i"; done
 for i in $(seq "$n"); do await "$i"; done
 
 addrs=http://127.0.0.1:5000
 for i in $(seq 2 "$n"); do addrs+=,http://127.0.0.$i:5000; done
-bin/framedb --addr "$addrs" node list
+export FRAMEDB_ADDR=$addrs
+if has_redis; then create_demo_cluster; fi
+bin/framedb node list
+print_left_out
 echo
 for i in $(seq "$n"); do echo "agent $i: pid ${pids[$i]}, socket $data/$i/agent.sock, log $data/$i.log"; done
 cat <<EOF
@@ -104,7 +121,7 @@ Try it in another terminal:
 
     export FRAMEDB_ADDR=$addrs
     bin/framedb status
-    bin/framedb cluster create cameras --node-tag node-1 --replicas 3
+    bin/framedb cluster create cameras --node-tag node-a --across-nodes
     bin/framedb raft transfer node-2
     kill -9 ${pids[1]}    # agent 1; its Redis runs on, any other agent answers, and all know it within 10 s
     bin/framedb raft status

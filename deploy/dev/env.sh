@@ -39,3 +39,14 @@ end_servers() { # end_servers DIR: the Redis, forwarder and database processes o
     fi
   done
 }
+
+# A proxy of the environment cannot reach this machine's loopback.
+curl() { command curl --noproxy '*' "$@"; }
+
+json_field() { # json_field NAME: the first string or number of this name in the standard input
+  grep -oE "\"$1\": *\"?[^\",}]*" | sed -nE '1s/^[^:]*: *"?//p'
+}
+
+ask_agent() { curl -fs --unix-socket "$data/agent.sock" "http://agent$1"; } # ask_agent PATH
+
+agent_url() { echo "http://$(ask_agent '/v1/status?brief=true' | json_field address)"; }

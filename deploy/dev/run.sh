@@ -4,6 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 . deploy/dev/env.sh
+. deploy/dev/examples.sh
 
 if pid=$(agent_pid); then
   echo "agent is up already (pid $pid)${FRAMEDB_LISTEN:+; to apply FRAMEDB_LISTEN, run make stop first}"
@@ -14,9 +15,9 @@ else
   FRAMEDB_S3_LISTEN=${FRAMEDB_S3_LISTEN-127.0.0.1:$s3_port} FRAMEDB_STOP_PROCESSES_ON_EXIT=true \
     setsid bin/framedb agent --dev --data-dir "$data" >"$data/agent.log" 2>&1 </dev/null &
   echo $! >"$pidfile"
-  for _ in $(seq 150); do
-    curl -fs --unix-socket "$data/agent.sock" http://agent/readyz >/dev/null 2>&1 && break
-    agent_pid >/dev/null || {
+  for _ in $(seq 1200); do
+    ask_agent /readyz >/dev/null && break
+    kill -0 $! 2>/dev/null || {
       echo "the agent did not start:" >&2
       tail -n 20 "$data/agent.log" >&2
       echo "If a port is taken, give another one: FRAMEDB_LISTEN=127.0.0.1:5055 make run" >&2
@@ -27,30 +28,20 @@ else
   echo "Starting an agent (pid $(cat "$pidfile"), log $data/agent.log) ... $SECONDS s"
 fi
 
-addr="unix://$data/agent.sock"
 status=0 SECONDS=0
-echo "The demo's first half, a job on a linked folder:"
-FRAMEDB_ADDR=$addr deploy/dev/demo-job.sh || status=$?
-printf "\nThe demo's second half, the frames of a camera:\n"
-bin/framedb demo --addr "$addr" "$@" || status=$?
+deploy/dev/demo.sh || status=$?
+echo
 if ((status == 0)); then echo "The demo has passed in $SECONDS s"; else echo "The demo has FAILED after $SECONDS s"; fi
+print_left_out
+
+s3_url=$(ask_agent /v1/session | json_field s3_url) || true
 cat <<EOF
 
-The agent stays up, and shows itself in a browser at http://${FRAMEDB_LISTEN:-127.0.0.1:5000}/. Look around, and end it, its Redis and its data by make stop:
+The agent keeps running. Its web UI and REST API are at $(agent_url)/${s3_url:+, and S3 is at $s3_url (docs/store/s3.md)}.
 
-    export FRAMEDB_ADDR=$addr${FRAMEDB_RUN_DIR:+ FRAMEDB_RUN_DIR=$FRAMEDB_RUN_DIR}
-    bin/framedb status
-    bin/framedb consume demo-cam --last 1 --count 1 > now.jpg
-    make stop
-
-README.md shows the store, and your own function on a folder, on a CSV and on a camera.
-EOF
-s3_url=$(curl -fs --unix-socket "$data/agent.sock" http://agent/v1/session | sed -n 's/.*"s3_url": *"\([^"]*\)".*/\1/p') || true
-[[ -z $s3_url ]] || cat <<EOF
-
-S3 clients can read and write the buckets too (docs/store/s3.md). These lines point the AWS CLI at the agent:
-
-    export AWS_ENDPOINT_URL=$s3_url AWS_DEFAULT_REGION=us-east-1 AWS_ACCESS_KEY_ID=any AWS_SECRET_ACCESS_KEY=any
-    aws s3 ls
+    export FRAMEDB_ADDR=unix://$data/agent.sock PATH=\$PWD/bin:\$PATH${FRAMEDB_RUN_DIR:+ FRAMEDB_RUN_DIR=$FRAMEDB_RUN_DIR}
+    framedb status
+    framedb object ls demo-disk
+    make stop    # stops the agent and its servers, and deletes their data
 EOF
 exit $status

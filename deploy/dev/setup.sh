@@ -1,10 +1,29 @@
 #!/usr/bin/env bash
 # Installs what building and running FrameDB on one machine needs and is not there yet, and says
 # what it does. It installs on Debian and Ubuntu; elsewhere it names what to install. It removes nothing.
+#
+# `setup.sh servers` is for `make run`. It omits the tools of the tests, and succeeds without the servers that it cannot install.
 set -euo pipefail
 
 # shellcheck source=deploy/dev/apt.sh
 . "$(dirname "$0")/apt.sh"
+
+only_servers=false
+[ "${1:-}" != servers ] || only_servers=true
+
+# lacking MESSAGE reports a package that cannot be had. That ends the script if the tests need all packages.
+lacking() {
+  $only_servers || die "$1"
+  echo "$1" >&2
+  return 1
+}
+
+# give_up ends the script when nothing can be installed.
+give_up() {
+  if ! $only_servers || ! has curl; then exit 1; fi
+  echo "Continuing without these packages" >&2
+  exit 0
+}
 
 # older VERSION MINIMUM succeeds if VERSION is known and below MINIMUM.
 older() { [ -n "$1" ] && ! printf '%s\n' "$2" "$1" | sort -VC; }
@@ -23,9 +42,9 @@ mariadb_package() {
   echo "${name:-mariadb-server-core}"
 }
 
-# check_redis WHERE VERSION ends the script if that Redis is too old.
+# check_redis WHERE VERSION reports Redis as lacking if that version is too old.
 check_redis() {
-  ! older "$2" 7.0 || die "$1 Redis $2, and FrameDB needs 7.0 or later. Add Redis's apt repository (https://packages.redis.io/deb) and install redis-server and redis-sentinel from it, or put redis-server of conda-forge first in PATH. Then run this again"
+  ! older "$2" 7.0 || lacking "$1 Redis $2, and FrameDB needs 7.0 or later. Add Redis's apt repository (https://packages.redis.io/deb) and install redis-server and redis-sentinel from it, or put redis-server of conda-forge first in PATH. Then run this again"
 }
 
 # check_ffmpeg WHERE VERSION warns and fails if that ffmpeg is too old.
@@ -51,6 +70,7 @@ drop_conflicts() {
       mariadb-*) echo "$why. Frames need no database. To keep objects and recordings in your own server, use framedb storage create NAME --external HOST:PORT. Tests need mariadbd in PATH" >&2 ;;
       redis-sentinel | redis-tools) echo "$why. Only tests and benchmarks need it" >&2 ;;
       ffmpeg) echo "$why. Video needs ffmpeg in PATH; all else works without it" >&2 ;;
+      redis-server) lacking "$why. Install it another way, such as from conda-forge, and run this again" || true ;;
       *) die "$why. Install it another way, such as from conda-forge, and run this again" ;;
     esac
   done
@@ -67,25 +87,27 @@ disable_service() {
 
 has go || die "Go is missing: install Go 1.26 or later and run this again"
 need=()
-if has redis-server; then check_redis "PATH has" "$(redis_version)"; else need+=(redis-server); fi
-has redis-sentinel || need+=(redis-sentinel)
-has redis-benchmark || need+=(redis-tools)
+if has redis-server; then check_redis "PATH has" "$(redis_version)" || true; else need+=(redis-server); fi
 PATH=$PATH:${SBIN:-/usr/sbin} has mariadbd || need+=(mariadb-server-core) # tests set SBIN to hide it
 has curl || need+=(curl)
-has cc || need+=(gcc libc6-dev) # the race detector links with cgo
-python3 -c 'import ensurepip, venv' 2>/dev/null || need+=(python3 python3-venv) # tests of the Python package
+if ! $only_servers; then
+  has redis-sentinel || need+=(redis-sentinel) # the agent can use redis-server instead
+  has redis-benchmark || need+=(redis-tools)
+  has cc || need+=(gcc libc6-dev) # the race detector links with cgo
+  python3 -c 'import ensurepip, venv' 2>/dev/null || need+=(python3 python3-venv) # tests of the Python package
+fi
 if has ffmpeg; then check_ffmpeg "PATH has" "$(ffmpeg_version)" || true; else need+=(ffmpeg); fi
 
 # The check before the update needs no root, so a machine with MySQL does not ask for sudo at each run.
 drop_conflicts
 ((${#need[@]} > 0)) || exit 0
-apt_update "${need[@]}"
+apt_update "${need[@]}" || give_up
 drop_conflicts
 
 usable=() new_services=()
 for package in "${need[@]}"; do
   case $package in
-    redis-*) check_redis "This system's $package is of" "$(offered "$package")" ;;
+    redis-*) check_redis "This system's $package is of" "$(offered "$package")" || continue ;;
     ffmpeg) check_ffmpeg "This system offers" "$(offered ffmpeg)" || continue ;;
   esac
   usable+=("$package")
@@ -94,7 +116,7 @@ for package in "${need[@]}"; do
   fi
 done
 ((${#usable[@]} > 0)) || exit 0
-apt_install "${usable[@]}"
+apt_install "${usable[@]}" || give_up
 
 # Debian starts these services now and at each boot. FrameDB needs only their programs, and starts its own servers.
 for service in "${new_services[@]}"; do
