@@ -102,3 +102,14 @@ func TestLocationOutlastsANarrowTokenButNoChangeToABucket(t *testing.T) {
 		client.ExpireLocation(c, "mem")
 	}
 }
+
+func TestLocationHasBothPasswordsDuringAChange(t *testing.T) {
+	t.Parallel()
+	row := wire.PersistentInstance{ID: "corpus"}
+	row.Status.URL = "mysql://127.0.0.1:4000"
+	agent := newFakeAgent(t, ok(row), ok(wire.Credentials{Password: "new", Former: "old"}))
+
+	place, err := newClient(t, client.Config{RetryFor: time.Minute}, agent).Locate(t.Context(), "corpus")
+	want(t, "the error", err, nil)
+	want(t, "the passwords", place.Passwords, []string{"new", "old"})
+}

@@ -13,6 +13,7 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/planetest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 	"github.com/framedb/framedb/internal/testkit/tiertest"
@@ -81,7 +82,7 @@ func TestFrameDBPassesTheCasesThatPythonShares(t *testing.T) {
 
 type classCase struct {
 	t     *testing.T
-	agent *controlPlane
+	agent *planetest.Plane
 	first *redistest.Cluster
 	db    *client.FrameDB
 }
@@ -96,13 +97,13 @@ func newClassCase(t *testing.T, steps []classStep) *classCase {
 		members = 2
 	}
 
-	agent := newControlPlane(t)
-	first := agent.addCluster(t, "first", members)
+	agent := planetest.Start(t)
+	first := agent.AddCluster(t, "first", members)
 	if has("move") {
-		agent.addCluster(t, "second", 1)
+		agent.AddCluster(t, "second", 1)
 	}
-	agent.write(cam, "tag-a", "first", "")
-	return &classCase{t, agent, first, agent.open(t)}
+	agent.Write(cam, "tag-a", "first", "")
+	return &classCase{t, agent, first, agent.Open(t)}
 }
 
 func (c *classCase) run(s *classStep) error {
@@ -130,7 +131,7 @@ func (c *classCase) run(s *classStep) error {
 	case "failover":
 		c.failover()
 	case "stop_agent", "start_agent":
-		c.agent.setDown(s.Do == "stop_agent")
+		c.agent.SetDown(s.Do == "stop_agent")
 		c.agent.CloseClientConnections()
 	case "move":
 		c.move(s.To)
@@ -195,7 +196,7 @@ func (c *classCase) failover() {
 }
 
 func (c *classCase) move(to wire.ClusterName) {
-	c.agent.write(cam, "tag-a", to, "")
+	c.agent.Write(cam, "tag-a", to, "")
 	polltest.Until(c.t, "the move is followed", polltest.Holds(func() bool {
 		_, mapping, _ := c.db.Cluster(c.t.Context(), cam)
 		return mapping.Cluster == to

@@ -11,6 +11,7 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/planetest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
@@ -44,12 +45,12 @@ func wantCount(t *testing.T, rdb *redis.Client, n int, count string) {
 
 // deleter returns a FrameDB with a delete channel. Its source has the given metadata, and
 // frames 0 to 2 with a count of 2.
-func deleter(t *testing.T, metadata string) (*client.FrameDB, *controlPlane, *redis.Client) {
+func deleter(t *testing.T, metadata string) (*client.FrameDB, *planetest.Plane, *redis.Client) {
 	t.Helper()
-	p := newControlPlane(t)
-	c := p.addCluster(t, "c1", 1)
-	p.write(cam, "tag-a", "c1", metadata)
-	db := p.open(t)
+	p := planetest.Start(t)
+	c := p.AddCluster(t, "c1", 1)
+	p.Write(cam, "tag-a", "c1", metadata)
+	db := p.Open(t)
 	if err := db.RegisterFrameDeleteChannel(cam); err != nil {
 		t.Fatal(err)
 	}
@@ -84,7 +85,7 @@ func TestInvalidDefaultSizesBlockNothingElse(t *testing.T) {
 		wantCount(t, rdb, 1, "")
 		wantCount(t, rdb, 0, "1")
 		// Valid sizes are used even if other metadata is invalid.
-		p.write(cam, "tag-a", "c1", `{"sizes":["8x8"],"ref_count":-1}`)
+		p.Write(cam, "tag-a", "c1", `{"sizes":["8x8"],"ref_count":-1}`)
 		polltest.Until(t, "the sizes are used", func() error {
 			queueDrops(t, db, wire.Decrement{Key: frame(2).Count(), By: 2})
 			if rdb.Exists(t.Context(), frame(2).Data("8x8")).Val() == 1 {
@@ -117,11 +118,11 @@ func TestInvalidRequiredSizesAreRefused(t *testing.T) {
 func TestInvalidatedRequiredSizesBlockNothingElse(t *testing.T) {
 	t.Parallel()
 	db, p, rdb := deleter(t, "")
-	p.setDown(true)
+	p.SetDown(true)
 	queueDrops(t, db, decrementOne(0))
 	db.SetRequiredSizes("")
 	queueDrops(t, db, decrementOne(1, "8x8"))
-	p.setDown(false)
+	p.SetDown(false)
 	wantCount(t, rdb, 1, "1")
 	wantCount(t, rdb, 0, "2")
 }
@@ -130,11 +131,11 @@ func TestInvalidatedRequiredSizesBlockNothingElse(t *testing.T) {
 func TestInvalidCountOnFormerClusterBlocksNothingElse(t *testing.T) {
 	t.Parallel()
 	db, p, old := deleter(t, "")
-	next := p.addCluster(t, "next", 1).Servers[0].Client()
+	next := p.AddCluster(t, "next", 1).Servers[0].Client()
 	queueDrops(t, db, decrementOne(0, "8x8"))
 	wantCount(t, old, 0, "1")
 	old.Set(t.Context(), frame(1).Count(), "x", 0)
-	p.write(cam, "tag-a", "next", "")
+	p.Write(cam, "tag-a", "next", "")
 	polltest.Until(t, "the move is followed", func() error {
 		_, m, err := db.Cluster(t.Context(), cam)
 		if m.Cluster != "next" {
@@ -153,10 +154,10 @@ func TestInvalidCountOnFormerClusterBlocksNothingElse(t *testing.T) {
 // A retry is recognized even if the default sizes have changed.
 func TestDecrementRetryCountsOnceAfterSizeChange(t *testing.T) {
 	t.Parallel()
-	p := newControlPlane(t)
-	p.addCluster(t, "c1", 1)
-	p.write(cam, "tag-a", "c1", `{"sizes":["8x8"],"ref_count":9}`)
-	db := p.open(t)
+	p := planetest.Start(t)
+	p.AddCluster(t, "c1", 1)
+	p.Write(cam, "tag-a", "c1", `{"sizes":["8x8"],"ref_count":9}`)
+	db := p.Open(t)
 	mustPut(t, db, 1, map[string][]byte{"8x8": nil})
 	ctx := client.WithRequestID(t.Context(), "mine")
 	drop := func(batch ...wire.Decrement) int64 {
@@ -168,7 +169,7 @@ func TestDecrementRetryCountsOnceAfterSizeChange(t *testing.T) {
 		return got[0].Remaining
 	}
 	want(t, "the count", drop(decrementOne(1)), 8)
-	p.write(cam, "tag-a", "c1", `{"sizes":["8x8","4x4"]}`)
+	p.Write(cam, "tag-a", "c1", `{"sizes":["8x8","4x4"]}`)
 	polltest.Until(t, "the metadata are heard of", func() error {
 		_, m, err := db.Cluster(t.Context(), cam)
 		if !strings.Contains(string(m.Metadata), "4x4") {
@@ -185,10 +186,10 @@ func TestDecrementRetryCountsOnceAfterSizeChange(t *testing.T) {
 
 func TestPutFrameRefusesFramesThatCannotBeDecremented(t *testing.T) {
 	t.Parallel()
-	p := newControlPlane(t)
-	c := p.addCluster(t, "c1", 1)
-	p.write(cam, "tag-a", "c1", "")
-	db := p.open(t)
+	p := planetest.Start(t)
+	c := p.AddCluster(t, "c1", 1)
+	p.Write(cam, "tag-a", "c1", "")
+	db := p.Open(t)
 	tooMany := map[string][]byte{}
 	for _, size := range manySizes(1, 65) {
 		tooMany[size] = nil
@@ -201,7 +202,7 @@ func TestPutFrameRefusesFramesThatCannotBeDecremented(t *testing.T) {
 	}
 	for n, metadata := range []string{`{"sizes":["8x8",""]}`, `{"sizes":["a__b"]}`} {
 		other := wire.SourceID(fmt.Sprint("other-", n))
-		p.write(other, "tag-a", "c1", metadata)
+		p.Write(other, "tag-a", "c1", metadata)
 		_, err := db.PutFrame(t.Context(), wire.NewFrameKey(other, 0, 0, 1), map[string][]byte{"8x8": nil}, frames.PutOptions{})
 		if !errors.Is(err, wire.ErrConflict) || wire.AsError(err).Field != "metadata" {
 			t.Errorf("metadata %s: got %v", metadata, err)

@@ -11,6 +11,7 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/planetest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
@@ -18,11 +19,11 @@ import (
 func TestMovedSourceLosesNothing(t *testing.T) {
 	tiertest.Slow(t)
 	t.Parallel()
-	p := newControlPlane(t)
-	p.addCluster(t, "old", 1)
-	p.addCluster(t, "new", 1)
-	p.write(cam, "tag-a", "old", "")
-	db := p.open(t)
+	p := planetest.Start(t)
+	p.AddCluster(t, "old", 1)
+	p.AddCluster(t, "new", 1)
+	p.Write(cam, "tag-a", "old", "")
+	db := p.Open(t)
 	reads := &asyncReads{calls: map[int]int{}}
 	if err := db.RegisterFramesChannel(cam, reads.callback); err != nil {
 		t.Fatal(err)
@@ -30,7 +31,7 @@ func TestMovedSourceLosesNothing(t *testing.T) {
 	const many = 300
 	for n := range many {
 		if n == many/3 {
-			p.write(cam, "tag-a", "new", "")
+			p.Write(cam, "tag-a", "new", "")
 		}
 		mustPut(t, db, n, map[string][]byte{"8x8": fmt.Append(nil, n)})
 		if err := db.GetFramesAsync(t.Context(), cam, []string{frame(n).Data("8x8")}, n, nil); err != nil {
@@ -55,16 +56,16 @@ func TestMovedSourceLosesNothing(t *testing.T) {
 
 func TestMoveIsLearnedFromAnotherAgent(t *testing.T) {
 	t.Parallel()
-	p := newControlPlane(t)
-	p.secondAgent(t)
-	p.addCluster(t, "old", 1)
-	p.addCluster(t, "new", 1)
-	p.write(cam, "tag-a", "old", "")
-	db := p.open(t)
+	p := planetest.Start(t)
+	p.SecondAgent(t)
+	p.AddCluster(t, "old", 1)
+	p.AddCluster(t, "new", 1)
+	p.Write(cam, "tag-a", "old", "")
+	db := p.Open(t)
 	mustPut(t, db, 1, map[string][]byte{"8x8": []byte("one")})
 	p.CloseClientConnections()
 	p.Server.Close()
-	p.write(cam, "tag-a", "new", "")
+	p.Write(cam, "tag-a", "new", "")
 	polltest.Until(t, "the move is followed", func() error {
 		_, m, err := db.Cluster(t.Context(), cam)
 		if m.Cluster != "new" {
@@ -133,10 +134,10 @@ func (a *asyncReads) wantOnceEach(t *testing.T, many int) {
 
 func TestRemovedClusterIsLeftImmediately(t *testing.T) {
 	t.Parallel()
-	p := newControlPlane(t)
-	gone := p.addCluster(t, "gone", 1)
-	p.addCluster(t, "next", 1)
-	p.write(cam, "tag-a", "gone", "")
+	p := planetest.Start(t)
+	gone := p.AddCluster(t, "gone", 1)
+	p.AddCluster(t, "next", 1)
+	p.Write(cam, "tag-a", "gone", "")
 	// Retries outlast the context, so only the removal can make the write succeed.
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
@@ -152,8 +153,8 @@ func TestRemovedClusterIsLeftImmediately(t *testing.T) {
 		_, err := db.PutFrame(ctx, frame(2), map[string][]byte{"8x8": []byte("x")}, frames.PutOptions{})
 		put <- err
 	}()
-	p.write(cam, "tag-a", "next", "")
-	p.removeCluster("gone")
+	p.Write(cam, "tag-a", "next", "")
+	p.RemoveCluster("gone")
 	if err := <-put; err != nil {
 		t.Errorf("PutFrame: %v", err)
 	}
@@ -162,21 +163,21 @@ func TestRemovedClusterIsLeftImmediately(t *testing.T) {
 
 func TestCachedRoutesWorkWithoutAgent(t *testing.T) {
 	t.Parallel()
-	p := newControlPlane(t)
-	p.addCluster(t, "c1", 1)
-	p.write(cam, "tag-a", "c1", "")
+	p := planetest.Start(t)
+	p.AddCluster(t, "c1", 1)
+	p.Write(cam, "tag-a", "c1", "")
 	db, err := client.Open(t.Context(), client.Config{Addrs: []string{p.URL}, RetryFor: 200 * time.Millisecond})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer db.Close()
 	mustPut(t, db, 1, map[string][]byte{"8x8": []byte("x")})
-	p.setDown(true)
-	p.write(cam, "tag-a", "c1", "{}")
-	asked := p.sourceRequests()
+	p.SetDown(true)
+	p.Write(cam, "tag-a", "c1", "{}")
+	asked := p.SourceRequests()
 	polltest.Until(t, "the route is in doubt", func() error {
 		want(t, "the frame", read(t, db, frame(1).Data("8x8")), []string{"x"})
-		if p.sourceRequests() == asked {
+		if p.SourceRequests() == asked {
 			return errors.New("the agent is not asked")
 		}
 		return nil

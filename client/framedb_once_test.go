@@ -8,6 +8,7 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/planetest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
@@ -18,11 +19,11 @@ func frameWithID(n int, count int64) ingest.Frame {
 
 func TestProducerRetryStoresOnce(t *testing.T) {
 	t.Parallel()
-	p := newControlPlane(t)
-	near, far := p.addCluster(t, "near", 1), p.addCluster(t, "far", 1)
-	p.write(cam, "tag-a", "far", `{"sizes":["8x8"],"ref_count":5}`)
-	p.write(cam, "tag-b", "near", "")
-	db := p.open(t, "tag-b")
+	p := planetest.Start(t)
+	near, far := p.AddCluster(t, "near", 1), p.AddCluster(t, "far", 1)
+	p.Write(cam, "tag-a", "far", `{"sizes":["8x8"],"ref_count":5}`)
+	p.Write(cam, "tag-b", "near", "")
+	db := p.Open(t, "tag-b")
 	plain := frameWithID(2, 0)
 	plain.Count = nil
 	bad := frameWithID(3, -1)
@@ -67,10 +68,10 @@ func TestProducerRetryStoresOnce(t *testing.T) {
 
 func TestStoreOnceKeepsOrRefusesTheFieldsOfItsOptions(t *testing.T) {
 	t.Parallel()
-	p := newControlPlane(t)
-	p.addCluster(t, "near", 1)
-	p.write(cam, "tag-a", "near", "")
-	db := p.open(t, "tag-a")
+	p := planetest.Start(t)
+	p.AddCluster(t, "near", 1)
+	p.Write(cam, "tag-a", "near", "")
+	db := p.Open(t, "tag-a")
 	batch := []ingest.Frame{frameWithID(1, 1), frameWithID(2, 1), frameWithID(3, 1), frameWithID(4, 1)}
 	batch[1].Format, batch[2].TTL, batch[3].Meta = "gray", time.Hour, "{}"
 	results, err := db.StoreOnce(t.Context(), cam, batch, frames.PutOptions{Format: "rgb24"})
@@ -91,19 +92,19 @@ func TestStoreOnceKeepsOrRefusesTheFieldsOfItsOptions(t *testing.T) {
 
 func TestStoreOnceReportsFailedTag(t *testing.T) {
 	t.Parallel()
-	p := newControlPlane(t)
-	p.addCluster(t, "good", 1)
+	p := planetest.Start(t)
+	p.AddCluster(t, "good", 1)
 	pair := redistest.StartCluster(t, 2)
-	p.members["pair"] = pair.Members("pair")
-	p.write(cam, "tag-a", "good", "")
-	p.write(cam, "tag-b", "pair", "")
-	db := p.open(t)
+	p.SetMembers("pair", pair.Members("pair"))
+	p.Write(cam, "tag-a", "good", "")
+	p.Write(cam, "tag-b", "pair", "")
+	db := p.Open(t)
 	opts := frames.PutOptions{Replicas: 1, ReplicaTimeout: 50 * time.Millisecond}
 	_, err := db.StoreOnce(t.Context(), cam, []ingest.Frame{frameWithID(1, 1)}, opts)
 	if e := wire.AsError(err); e == nil || e.Field != "replicas" {
 		t.Errorf("a cluster without replicas: %v", err)
 	}
-	p.write(cam, "tag-a", "pair", "")
+	p.Write(cam, "tag-a", "pair", "")
 	polltest.Until(t, "the frame is on both", func() error {
 		results, err := db.StoreOnce(t.Context(), cam, []ingest.Frame{frameWithID(1, 1)}, opts)
 		if err == nil && results[0].Level != (ingest.Level{Promise: ingest.Replicated, Replicas: 1}) {

@@ -12,16 +12,17 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/planetest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 func TestDeleteChannelAppliesAllBeforeClose(t *testing.T) {
 	t.Parallel()
-	p := newControlPlane(t)
-	c := p.addCluster(t, "c1", 1)
-	p.write(cam, "tag-a", "c1", `{"ref_count":401}`)
-	db := p.open(t)
+	p := planetest.Start(t)
+	c := p.AddCluster(t, "c1", 1)
+	p.Write(cam, "tag-a", "c1", `{"ref_count":401}`)
+	db := p.Open(t)
 	if err := db.RegisterFrameDeleteChannel(cam); err != nil {
 		t.Fatal(err)
 	}
@@ -66,9 +67,9 @@ func TestDeleteChannelAppliesAllBeforeClose(t *testing.T) {
 
 func TestCloseReportsFailedDecrements(t *testing.T) {
 	t.Parallel()
-	p := newControlPlane(t)
-	c := p.addCluster(t, "c1", 1)
-	p.write(cam, "tag-a", "c1", "")
+	p := planetest.Start(t)
+	c := p.AddCluster(t, "c1", 1)
+	p.Write(cam, "tag-a", "c1", "")
 	db, err := client.Open(t.Context(), client.Config{Addrs: []string{p.URL}, RetryFor: 200 * time.Millisecond})
 	if err != nil {
 		t.Fatal(err)
@@ -89,10 +90,10 @@ func TestCloseReportsFailedDecrements(t *testing.T) {
 func TestAsyncReadsCallBackOnceInOrder(t *testing.T) {
 	tiertest.Slow(t)
 	t.Parallel()
-	p := newControlPlane(t)
-	p.addCluster(t, "c1", 1)
-	p.write(cam, "tag-a", "c1", "")
-	db := p.open(t)
+	p := planetest.Start(t)
+	p.AddCluster(t, "c1", 1)
+	p.Write(cam, "tag-a", "c1", "")
+	db := p.Open(t)
 	for n := range 10 {
 		mustPut(t, db, n, map[string][]byte{"8x8": fmt.Append(nil, n)})
 	}
@@ -134,10 +135,10 @@ func TestAsyncReadsCallBackOnceInOrder(t *testing.T) {
 
 func TestFullChannelBlocksAndCloseRunsCallbacks(t *testing.T) {
 	t.Parallel()
-	p := newControlPlane(t)
-	p.addCluster(t, "c1", 1)
-	p.write(cam, "tag-a", "c1", "")
-	db := p.open(t)
+	p := planetest.Start(t)
+	p.AddCluster(t, "c1", 1)
+	p.Write(cam, "tag-a", "c1", "")
+	db := p.Open(t)
 	begun, proceed := make(chan struct{}), make(chan struct{})
 	var calls, failed atomic.Int64
 	var once sync.Once

@@ -10,6 +10,7 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/planetest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
@@ -63,12 +64,12 @@ func want[T any](t *testing.T, desc string, got, want T) {
 
 func TestFramesAreWrittenReadAndReleased(t *testing.T) {
 	t.Parallel()
-	p := newControlPlane(t)
-	near, far := p.addCluster(t, "near", 1), p.addCluster(t, "far", 1)
-	p.write(cam, "tag-a", "far", `{"sizes":["8x8"],"ref_count":5}`)
-	p.write(cam, "tag-b", "near", `{"sizes":["8x8","4x4"],"ref_count":2}`)
-	p.write(cam, "tag-c", "far", `{"ref_count":0}`)
-	db := p.open(t, "tag-b")
+	p := planetest.Start(t)
+	near, far := p.AddCluster(t, "near", 1), p.AddCluster(t, "far", 1)
+	p.Write(cam, "tag-a", "far", `{"sizes":["8x8"],"ref_count":5}`)
+	p.Write(cam, "tag-b", "near", `{"sizes":["8x8","4x4"],"ref_count":2}`)
+	p.Write(cam, "tag-c", "far", `{"ref_count":0}`)
+	db := p.Open(t, "tag-b")
 
 	done := mustPut(t, db, 1, map[string][]byte{"8x8": []byte("large"), "4x4": []byte("small"), "2x2": []byte("tiny")})
 	want(t, "the mappings that have it", len(done), 2)
@@ -93,21 +94,21 @@ func TestFramesAreWrittenReadAndReleased(t *testing.T) {
 	got, _ = db.DecrBatchKeys(t.Context(), cam, []wire.Decrement{{Key: frame(3).Count(), By: 2}}) // in the metadata's
 	want(t, "a drop without sizes", got, []wire.Decremented{{Key: frame(3).Count(), Deleted: 2}})
 
-	want(t, "how often the agent was asked", p.sourceRequests(), 1)
+	want(t, "how often the agent was asked", p.SourceRequests(), 1)
 }
 
 func TestClientWithoutTagUsesFirstMapping(t *testing.T) {
 	t.Parallel()
-	p := newControlPlane(t)
-	p.addCluster(t, "c1", 1)
-	p.write(cam, "tag-b", "c1", "")
-	p.write(cam, "tag-a", "c1", "")
+	p := planetest.Start(t)
+	p.AddCluster(t, "c1", 1)
+	p.Write(cam, "tag-b", "c1", "")
+	p.Write(cam, "tag-a", "c1", "")
 	for tags, first := range map[wire.NodeTag]wire.NodeTag{"": "tag-a", "tag-b": "tag-b", "other": "tag-a"} {
 		var own []wire.NodeTag
 		if tags != "" {
 			own = []wire.NodeTag{"none", tags}
 		}
-		db := p.open(t, own...)
+		db := p.Open(t, own...)
 		_, m, err := db.Cluster(t.Context(), cam)
 		if err != nil || m.NodeTag != first {
 			t.Errorf("with tag %q: the mapping on %q (%v), want %q", tags, m.NodeTag, err, first)
@@ -117,17 +118,17 @@ func TestClientWithoutTagUsesFirstMapping(t *testing.T) {
 
 func TestPutFrameEnforcesMetadata(t *testing.T) {
 	t.Parallel()
-	p := newControlPlane(t)
-	c := p.addCluster(t, "c1", 1)
-	p.write(cam, "tag-a", "c1", "")
-	p.write(cam, "tag-b", "c1", `{"sizes":["8x8","16x16"]}`)
-	db := p.open(t)
+	p := planetest.Start(t)
+	c := p.AddCluster(t, "c1", 1)
+	p.Write(cam, "tag-a", "c1", "")
+	p.Write(cam, "tag-b", "c1", `{"sizes":["8x8","16x16"]}`)
+	db := p.Open(t)
 	_, err := db.PutFrame(t.Context(), frame(1), map[string][]byte{"8x8": nil}, frames.PutOptions{})
 	if !errors.Is(err, wire.ErrInvalidArgument) || wire.AsError(err).Field != "sizes" {
 		t.Errorf("a size too few: got %v", err)
 	}
 	for _, metadata := range []string{`{"sizes":"8x8"}`, `{"ref_count":-1}`, `{"ref_count":"x"}`} {
-		p.write(cam, "tag-b", "c1", metadata)
+		p.Write(cam, "tag-b", "c1", metadata)
 		polltest.Until(t, "the metadata are heard of", func() error {
 			_, err := db.PutFrame(t.Context(), frame(1), map[string][]byte{"8x8": nil}, frames.PutOptions{})
 			if !errors.Is(err, wire.ErrConflict) {
@@ -144,13 +145,13 @@ func TestPutFrameEnforcesMetadata(t *testing.T) {
 
 func TestPutFrameReportsFailedTag(t *testing.T) {
 	t.Parallel()
-	p := newControlPlane(t)
-	p.addCluster(t, "good", 1)
+	p := planetest.Start(t)
+	p.AddCluster(t, "good", 1)
 	full := redistest.StartCluster(t, 1, "--maxmemory", "1mb")
-	p.members["full"] = full.Members("full")
-	p.write(cam, "tag-a", "full", "")
-	p.write(cam, "tag-b", "good", "")
-	db := p.open(t)
+	p.SetMembers("full", full.Members("full"))
+	p.Write(cam, "tag-a", "full", "")
+	p.Write(cam, "tag-b", "good", "")
+	db := p.Open(t)
 	done, err := db.PutFrame(t.Context(), frame(1), map[string][]byte{"8x8": make([]byte, 1<<20)}, frames.PutOptions{})
 	if !errors.Is(err, wire.ErrOverloaded) || len(done) != 1 || done[0].NodeTag != "tag-b" {
 		t.Errorf("got %v, %v; want overloaded for tag-a alone", done, err)
@@ -159,10 +160,10 @@ func TestPutFrameReportsFailedTag(t *testing.T) {
 
 func TestPushSyncSerializesValues(t *testing.T) {
 	t.Parallel()
-	p := newControlPlane(t)
-	p.addCluster(t, "c1", 1)
-	p.write(cam, "tag-a", "c1", "")
-	db := p.open(t)
+	p := planetest.Start(t)
+	p.AddCluster(t, "c1", 1)
+	p.Write(cam, "tag-a", "c1", "")
+	db := p.Open(t)
 	if err := db.PushSync(t.Context(), cam, map[string][]byte{"a": []byte("1"), "b": []byte("2")}); err != nil {
 		t.Fatal(err)
 	}
@@ -182,10 +183,10 @@ func TestPushSyncSerializesValues(t *testing.T) {
 
 func TestLargeDecrementsAreSplit(t *testing.T) {
 	t.Parallel()
-	p := newControlPlane(t)
-	p.addCluster(t, "c1", 1)
-	p.write(cam, "tag-a", "c1", "")
-	db := p.open(t)
+	p := planetest.Start(t)
+	p.AddCluster(t, "c1", 1)
+	p.Write(cam, "tag-a", "c1", "")
+	db := p.Open(t)
 	n := wire.MaxDecrements + 1
 	mustPut(t, db, 0, map[string][]byte{"8x8": nil})
 	mustPut(t, db, n-1, map[string][]byte{"8x8": nil})
@@ -206,16 +207,16 @@ func TestLargeDecrementsAreSplit(t *testing.T) {
 }
 
 func TestPasswordIsReadFromFile(t *testing.T) {
-	p := newControlPlane(t)
-	p.addCluster(t, "c1", 1)
-	p.write(cam, "tag-a", "c1", "")
+	p := planetest.Start(t)
+	p.AddCluster(t, "c1", 1)
+	p.Write(cam, "tag-a", "c1", "")
 	path := filepath.Join(t.TempDir(), "password")
 	for content, code := range map[string]wire.Code{redistest.Password + "\n": "", "\ufeff" + redistest.Password + " \r\n": "", "wrong": wire.CodeForbidden} {
 		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		t.Setenv(client.EnvPasswordFile, path)
-		db := p.open(t)
+		db := p.Open(t)
 		_, err := db.GetFramesFrom(t.Context(), cam, []string{"k"})
 		if wire.CodeOf(err) != code {
 			t.Errorf("with %q: got %v, want code %q", content, err, code)

@@ -154,6 +154,31 @@ func TestClientCarriesNothingOfTheAgent(t *testing.T) {
 	}
 }
 
+// go mod tidy adds the modules that these tests import to the go.sum of each program that uses the client.
+func TestClientTestsImportNothingOfTheAgent(t *testing.T) {
+	heavy := []string{
+		"actors", "agent", "cluster", "httpapi", "raftstore", "internal/storage/buckets",
+		"internal/testkit/agenttest", "internal/testkit/apitest", "internal/testkit/buckettest",
+		"internal/testkit/runtest", "internal/testkit/s3test", "internal/testkit/storetest",
+	}
+	const integration = "client/internal/integration"
+
+	for file, tree := range sources(t, parser.ImportsOnly) {
+		folder := filepath.ToSlash(filepath.Dir(file))
+		isInPrograms := slices.Contains(carried, folder) || (isBelow(folder, "client") && folder != integration)
+		if !isInPrograms {
+			continue
+		}
+
+		for _, spec := range tree.Imports {
+			to, ours := strings.CutPrefix(strings.Trim(spec.Path.Value, `"`), module)
+			if ours && isBelowAny(to, heavy) {
+				t.Errorf("%s imports %s, whose modules would enter programs' go.sum: move the test to %s", file, to, integration)
+			}
+		}
+	}
+}
+
 func TestInternalHasOnlyKnownEntries(t *testing.T) {
 	entries, err := os.ReadDir("..")
 	if err != nil {

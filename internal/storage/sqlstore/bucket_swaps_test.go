@@ -2,7 +2,9 @@ package sqlstore_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
+	"io"
 	"strings"
 	"testing"
 	"time"
@@ -11,7 +13,6 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
-	"github.com/framedb/framedb/internal/testkit/buckettest"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 )
 
@@ -19,24 +20,42 @@ func smallSwap(key, text string, old bodies.Name) bodies.SmallSwap {
 	return bodies.SmallSwap{Key: objects.Key(key), Data: []byte(text), SwapOptions: bodies.SwapOptions{Old: old}}
 }
 
+// unreadBodies is a store for bodies that a test neither reads nor removes.
+type unreadBodies struct{ bodies.Store }
+
+func (unreadBodies) Write(_ context.Context, _ bodies.Name, r io.Reader, _ int64) error {
+	_, err := io.Copy(io.Discard, r)
+	return err
+}
+
 func TestSwapAllStoresAllOrNone(t *testing.T) {
 	t.Parallel()
-	b := buckettest.New(t, mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0"), func(cfg *bodies.Bucket) { cfg.Limit = 200 << 10 })
+	dsn := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0").Database()
+	config := bodies.Bucket{ID: "corpus", Identity: "0123456789abcdef", Creating: true, Store: unreadBodies{}, Limit: 200 << 10}
+	backend := open(t, dsn, sqlstore.Config{Bucket: &config})
+	b, db := objects.New(backend), plain(t, dsn)
 	ctx, none := t.Context(), bodies.Name{}
 
+	nameOf := func(key string) bodies.Name {
+		var version []byte
+		if err := db.QueryRow("SELECT version FROM framedb_objects WHERE k = ?", []byte(key)).Scan(&version); err != nil {
+			t.Fatal(err)
+		}
+		return bodies.Name(version)
+	}
 	put := func(key string, size int) bodies.Name {
 		if _, err := b.Put(ctx, objects.Key(key), bytes.NewReader(make([]byte, size)), objects.PutOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		return b.NameOf(t, key)
+		return nameOf(key)
 	}
 	row, body, deleted := put("row", 10), put("body", bodies.MaxInline+1), put("deleted", 0)
-	if _, err := plain(t, b.DSN).Exec("DELETE FROM data_table WHERE `key` = 'deleted'"); err != nil {
+	if _, err := db.Exec("DELETE FROM data_table WHERE `key` = 'deleted'"); err != nil {
 		t.Fatal(err)
 	}
 
 	// With a row at its key, only the metadata shows that the object has a body to retire.
-	if _, err := plain(t, b.DSN).Exec("INSERT INTO data_table VALUES ('body', 'foreign')"); err != nil {
+	if _, err := db.Exec("INSERT INTO data_table VALUES ('body', 'foreign')"); err != nil {
 		t.Fatal(err)
 	}
 
@@ -52,16 +71,15 @@ func TestSwapAllStoresAllOrNone(t *testing.T) {
 		"a bad key":                    {smallSwap(strings.Repeat("k", 5000), "x", none), wire.ErrInvalidArgument},
 		"too much for the bucket":      {smallSwap("large", strings.Repeat("x", 100<<10), none), wire.ErrDiskFull},
 	} {
-		err := b.Catalog.SwapAll(ctx, []bodies.SmallSwap{smallSwap("new", "x", none), c.swap})
-		if _, statErr := b.Stat(ctx, "new"); !errors.Is(err, c.want) || !errors.Is(statErr, wire.ErrNotFound) || b.NameOf(t, "row") != row {
+		err := sqlstore.CatalogOf(backend).SwapAll(ctx, []bodies.SmallSwap{smallSwap("new", "x", none), c.swap})
+		if _, statErr := b.Stat(ctx, "new"); !errors.Is(err, c.want) || !errors.Is(statErr, wire.ErrNotFound) || nameOf("row") != row {
 			t.Errorf("%s: got %v, and %v for the other key; want %v and no change", name, err, statErr, c.want)
 		}
 	}
 
 	// The answer to the commit is lost, so that the transaction is tried again.
-	f := newFaulty(t, b.DSN)
-	config := b.Config
-	catalog := sqlstore.CatalogOf(open(t, b.DSN, sqlstore.Config{Connector: f, Bucket: &config}))
+	f := newFaulty(t, dsn)
+	catalog := sqlstore.CatalogOf(open(t, dsn, sqlstore.Config{Connector: f, Bucket: &config}))
 	commits := 0
 	f.set(func(f *faulty) {
 		f.after = func(o op) bool {
@@ -92,7 +110,7 @@ func TestSwapAllStoresAllOrNone(t *testing.T) {
 
 	var used int
 	want := bodies.MaxInline + 1 + len("replaced") + len("added")
-	if err := plain(t, b.DSN).QueryRow("SELECT SUM(bytes) FROM framedb_usage").Scan(&used); err != nil || used != want {
+	if err := db.QueryRow("SELECT SUM(bytes) FROM framedb_usage").Scan(&used); err != nil || used != want {
 		t.Errorf("got a usage of %d, %v; want %d", used, err, want)
 	}
 }

@@ -10,11 +10,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/go-sql-driver/mysql"
+
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/sqlitedb"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
-	"github.com/framedb/framedb/internal/testkit/buckettest"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
@@ -50,7 +51,9 @@ func checkManyRows(t *testing.T, cases ...manyRows) {
 			"swaps": rows.checkSwaps, "conversion": rows.checkConversion, "rebuild": rows.checkRebuild,
 		} {
 			t.Run(fmt.Sprint(name, rows), func(t *testing.T) {
-				check(t, buckettest.ServerOf(t, buckettest.NewDatabase(t, server)))
+				login, err := mysql.ParseDSN(server.Database())
+				wantSuccess(t, err)
+				check(t, sqlstore.Server{Socket: login.Addr, User: login.User, Database: login.DBName})
 			})
 		}
 	}

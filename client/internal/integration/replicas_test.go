@@ -1,4 +1,4 @@
-package client_test
+package integration
 
 import (
 	"bytes"
@@ -20,6 +20,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/replication/replicawait"
 	"github.com/framedb/framedb/internal/testkit/apitest"
+	"github.com/framedb/framedb/internal/testkit/planetest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/proctest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
@@ -262,14 +263,14 @@ func interruptWaits(t *testing.T, master *redis.Client) (interrupted int64) {
 
 func TestReplicaWaitCoversASourcesFormerCluster(t *testing.T) {
 	t.Parallel()
-	p := newControlPlane(t)
-	old := p.addCluster(t, "old", 1).Servers[0].Client()
-	p.addCluster(t, "new", 2)
-	p.write(cam, "tag-a", "old", `{"ref_count":1}`)
-	db := p.open(t)
+	p := planetest.Start(t)
+	old := p.AddCluster(t, "old", 1).Servers[0].Client()
+	p.AddCluster(t, "new", 2)
+	p.Write(cam, "tag-a", "old", `{"ref_count":1}`)
+	db := p.Open(t)
 	mustPut(t, db, 1, map[string][]byte{"8x8": nil})
 
-	p.write(cam, "tag-a", "new", "")
+	p.Write(cam, "tag-a", "new", "")
 	polltest.Until(t, "the move is followed", polltest.Holds(func() bool {
 		_, mapping, _ := db.Cluster(t.Context(), cam)
 		return mapping.Cluster == "new"
@@ -287,10 +288,15 @@ func TestReplicaWaitCoversASourcesFormerCluster(t *testing.T) {
 
 func TestReplicaWaitFailsAtAnOlderAgent(t *testing.T) {
 	t.Parallel()
-	c := newClient(t, client.Config{}, newFakeAgent(t, ok(struct{}{})))
+	older := proctest.Serve(t, planetest.Answer(struct{}{}))
+	c, err := client.New(client.Config{Addrs: []string{older.URL}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
 	store := throughAgent(c, "mem")
 
-	_, err := store.Put(t.Context(), "order", strings.NewReader("paid"), objects.PutOptions{Replicas: 1})
+	_, err = store.Put(t.Context(), "order", strings.NewReader("paid"), objects.PutOptions{Replicas: 1})
 	wantUnconfirmed(t, err, "upgrade the agent")
 	wantUnconfirmed(t, store.DeleteWith(t.Context(), "order", objects.DeleteOptions{Replicas: 1}), "upgrade the agent")
 	_, err = c.DecrementFramesWith(t.Context(), "cam", wire.DecrementFrames{}, frames.DecrementOptions{Replicas: 1})

@@ -1,4 +1,4 @@
-package client_test
+package integration
 
 import (
 	"bufio"
@@ -10,7 +10,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/exec"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -156,11 +155,30 @@ func TestObjectsWorkDuringPasswordChange(t *testing.T) {
 	a.Persistent("corpus", mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0"))
 	for _, password := range []string{"first", "second"} {
 		a.Propose(state.UpdateStorage{ID: "corpus", UpdateStorage: wire.UpdateStorage{Password: &password}})
-		place, err := a.Client().Locate(t.Context(), "corpus")
-		if want := []string{password, redistest.Password}; err != nil || !slices.Equal(place.Passwords, want) {
-			t.Errorf("passwords %q, %v, want %q", place.Passwords, err, want)
+		got, err := a.Client().CredentialsOf(t.Context(), "corpus")
+		if err != nil || got.Password != password || got.Former != redistest.Password {
+			t.Errorf("got %q, %q and %v, want %q and %q", got.Password, got.Former, err, password, redistest.Password)
 		}
+		putString(t, objectsOf(t, a.Client(), "corpus"), "k", password)
 	}
+}
+
+// The client's own tests show that it follows this URL.
+func TestObjectsAreToldTheActiveAddress(t *testing.T) {
+	t.Parallel()
+	const first, second = "127.0.0.1:1", "127.0.0.1:2"
+	a := apitest.Start(t)
+	external := &wire.ExternalStorage{Address: first, Fallbacks: second}
+	a.Propose(state.CreateStorage{ID: "corpus", Spec: wire.StorageSpec{NodeTag: "node-1", External: external}})
+	a.Propose(state.ChooseAddress{ID: "corpus", Generation: 1, Address: first})
+	a.Propose(state.ChooseAddress{ID: "corpus", Generation: 1, FormerURL: "mysql://" + first, Address: second})
+
+	row, err := a.Client().PersistentInstance(t.Context(), "corpus")
+	if err != nil {
+		t.Fatal(err)
+	}
+	want(t, "the URL", row.Status.URL, "mysql://"+second)
+	want(t, "the fallbacks", row.External.Fallbacks, second)
 }
 
 // childOf makes the test binary a client that is to be killed:

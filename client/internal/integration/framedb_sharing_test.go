@@ -1,4 +1,4 @@
-package client_test
+package integration
 
 import (
 	"context"
@@ -20,6 +20,7 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/planetest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/proctest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
@@ -28,7 +29,7 @@ import (
 // cacheFixture is an agent of this machine with a frame cache, and one source.
 type cacheFixture struct {
 	t        *testing.T
-	plane    *controlPlane
+	plane    *planetest.Plane
 	socket   string
 	servers  *redistest.Cluster
 	redis    *redis.Client // of the first master
@@ -68,11 +69,11 @@ func newCacheFixture(t *testing.T, limit int64) *cacheFixture {
 // newCacheFixtureOf uses a cluster with the given number of members.
 func newCacheFixtureOf(t *testing.T, limit int64, members int) *cacheFixture {
 	t.Helper()
-	s := &cacheFixture{t: t, plane: newControlPlane(t), socket: filepath.Join(proctest.TempDir(t), "a")}
-	s.servers = s.plane.addCluster(t, "c1", members)
+	s := &cacheFixture{t: t, plane: planetest.Start(t), socket: filepath.Join(proctest.TempDir(t), "a")}
+	s.servers = s.plane.AddCluster(t, "c1", members)
 	s.redis = s.servers.Servers[0].Client()
-	s.plane.write(cam, "tag-a", "c1", "")
-	s.cluster = frames.New(frames.Config{Password: redistest.Password}, "c1", s.plane.members["c1"])
+	s.plane.Write(cam, "tag-a", "c1", "")
+	s.cluster = frames.New(frames.Config{Password: redistest.Password}, "c1", s.servers.Members("c1"))
 	t.Cleanup(func() { s.cluster.Close() })
 	api := &http.Server{Handler: s.plane.Config.Handler}
 	go api.Serve(listenUnix(t, s.socket))

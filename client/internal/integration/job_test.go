@@ -1,6 +1,6 @@
 //go:build linux
 
-package client_test
+package integration
 
 import (
 	"bytes"

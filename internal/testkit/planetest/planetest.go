@@ -1,4 +1,5 @@
-package client_test
+// Package planetest fakes an agent's control plane for the tests of the client. It imports nothing of the agent.
+package planetest
 
 import (
 	"encoding/json"
@@ -17,9 +18,9 @@ import (
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
-// controlPlane is an agent with mappings that a test can change; the clusters behind
+// Plane is an agent with mappings that a test can change; the clusters behind
 // them are real.
-type controlPlane struct {
+type Plane struct {
 	*httptest.Server
 
 	mu       sync.Mutex
@@ -33,30 +34,30 @@ type controlPlane struct {
 	agents   []wire.Member
 }
 
-func newControlPlane(t *testing.T) *controlPlane {
+// Start serves a control plane without mappings until the test ends.
+func Start(t *testing.T) *Plane {
 	t.Helper()
-	p := &controlPlane{index: 1, members: map[wire.ClusterName][]wire.Instance{}, changed: make(chan struct{})}
+	p := &Plane{index: 1, members: map[wire.ClusterName][]wire.Instance{}, changed: make(chan struct{})}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /v1/status", func(w http.ResponseWriter, r *http.Request) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		ok(wire.Status{Node: "node1", Index: p.index, Members: p.agents})(w, r)
+		Answer(wire.Status{Node: "node1", Index: p.index, Members: p.agents})(w, r)
 	})
-	mux.HandleFunc("GET /readyz", ok(wire.HealthReport{Status: "ready"}))
-	mux.HandleFunc("GET /v1/credentials", ok(wire.Credentials{Password: redistest.Password}))
+	mux.HandleFunc("GET /readyz", Answer(wire.HealthReport{Status: "ready"}))
+	mux.HandleFunc("GET /v1/credentials", Answer(wire.Credentials{Password: redistest.Password}))
 	mux.HandleFunc("GET /v1/sources/{source}", p.source)
 	mux.HandleFunc("GET /v1/events", p.stream)
 	p.Server = proctest.Serve(t, mux)
 	return p
 }
 
-func (p *controlPlane) source(w http.ResponseWriter, r *http.Request) {
+func (p *Plane) source(w http.ResponseWriter, r *http.Request) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.requests++
 	if p.down {
-		drop(w, r)
-		return
+		panic(http.ErrAbortHandler) // closes the connection
 	}
 	answer := wire.SourceRoutes{Source: wire.SourceID(r.PathValue("source"))}
 	for _, m := range p.mappings {
@@ -65,13 +66,14 @@ func (p *controlPlane) source(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	if len(answer.Routes) == 0 {
-		refuse(wire.CodeNotFound, 0)(w, r)
+		w.WriteHeader(http.StatusNotFound)
+		json.NewEncoder(w).Encode(wire.FailureOf(wire.Errorf(wire.CodeNotFound, "as scripted")))
 		return
 	}
-	ok(answer)(w, r)
+	Answer(answer)(w, r)
 }
 
-func (p *controlPlane) stream(w http.ResponseWriter, r *http.Request) {
+func (p *Plane) stream(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.WriteHeader(http.StatusOK)
 	for sent := 0; ; {
@@ -92,24 +94,30 @@ func (p *controlPlane) stream(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (p *controlPlane) emitLocked(e wire.Event) {
+func (p *Plane) emitLocked(e wire.Event) {
 	e.Index = p.index
 	p.events = append(p.events, e)
 	close(p.changed)
 	p.changed = make(chan struct{})
 }
 
-func (p *controlPlane) addCluster(t *testing.T, name wire.ClusterName, members int) *redistest.Cluster {
+// AddCluster starts the servers of a cluster.
+func (p *Plane) AddCluster(t *testing.T, name wire.ClusterName, members int) *redistest.Cluster {
 	t.Helper()
 	c := redistest.StartCluster(t, members)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.members[name] = c.Members(name)
+	p.SetMembers(name, c.Members(name))
 	return c
 }
 
-// write maps the source to the cluster on the tag, or moves it there.
-func (p *controlPlane) write(source wire.SourceID, tag wire.NodeTag, to wire.ClusterName, metadata string) {
+// SetMembers adds a cluster that the test has started.
+func (p *Plane) SetMembers(name wire.ClusterName, members []wire.Instance) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.members[name] = members
+}
+
+// Write maps the source to the cluster on the tag, or moves it there.
+func (p *Plane) Write(source wire.SourceID, tag wire.NodeTag, to wire.ClusterName, metadata string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.index++
@@ -123,7 +131,8 @@ func (p *controlPlane) write(source wire.SourceID, tag wire.NodeTag, to wire.Clu
 	p.emitLocked(wire.Event{Table: wire.TableMappings, Op: wire.OpPut, Key: string(source) + "/" + string(tag), After: after})
 }
 
-func (p *controlPlane) removeCluster(name wire.ClusterName) {
+// RemoveCluster announces the removal of a cluster.
+func (p *Plane) RemoveCluster(name wire.ClusterName) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.index++
@@ -131,27 +140,30 @@ func (p *controlPlane) removeCluster(name wire.ClusterName) {
 	p.emitLocked(wire.Event{Table: wire.TableClusters, Op: wire.OpDelete, Key: string(name)})
 }
 
-func (p *controlPlane) setDown(down bool) {
+// SetDown decides whether requests for sources lose their connections.
+func (p *Plane) SetDown(down bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.down = down
 }
 
-func (p *controlPlane) sourceRequests() int {
+// SourceRequests returns the number of requests for sources.
+func (p *Plane) SourceRequests() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.requests
 }
 
-// secondAgent is another agent with the same store.
-func (p *controlPlane) secondAgent(t *testing.T) {
+// SecondAgent is another agent with the same store.
+func (p *Plane) SecondAgent(t *testing.T) {
 	s := proctest.Serve(t, p.Config.Handler)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.agents = []wire.Member{{Name: "node2", Address: s.Listener.Addr().String(), Alive: true}}
 }
 
-func (p *controlPlane) open(t *testing.T, tags ...wire.NodeTag) *client.FrameDB {
+// Open connects a client until the test ends.
+func (p *Plane) Open(t *testing.T, tags ...wire.NodeTag) *client.FrameDB {
 	t.Helper()
 	db, err := client.Open(t.Context(), client.Config{Addrs: []string{p.URL}, NodeTags: tags, RetryFor: time.Minute})
 	if err != nil {
@@ -163,4 +175,12 @@ func (p *controlPlane) open(t *testing.T, tags ...wire.NodeTag) *client.FrameDB 
 		}
 	})
 	return db
+}
+
+// Answer returns a handler that always sends v as JSON.
+func Answer(v any) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		json.NewEncoder(w).Encode(v)
+	}
 }

@@ -1,4 +1,4 @@
-package client_test
+package integration
 
 import (
 	"bytes"
@@ -33,7 +33,7 @@ func TestDefaultSharingServesOnlyConsumers(t *testing.T) {
 	tiertest.Slow(t)
 	t.Parallel()
 	s := newCacheFixture(t, 64<<20)
-	s.plane.write(cam, "tag-a", "c1", `{"groups":true}`)
+	s.plane.Write(cam, "tag-a", "c1", `{"groups":true}`)
 	db, consumer := s.open(), sharedmem.New(s.socket, func() string { return "" })
 	defer consumer.Close()
 	id, n := s.hold(consumer), 0
