@@ -24,7 +24,7 @@ FFMPEG      ?= ffmpeg
 FFMPEGS     ?= ffmpeg=5.1 ffmpeg=6.1 ffmpeg=7.1 ffmpeg=8 ffmpeg=9
 MYSQL       ?= mysql-server=9.6.0
 
-# SLOW=1 adds the gate's slow tests to `make test`, so that Python's run beside both tiers of Go's.
+# SLOW=1 adds the gate's other tests to `make test`, so that Python's run beside both tiers of Go's.
 WITH_SLOW := $(filter-out 0,$(SLOW))
 WITH_RACE := $(filter-out 0,$(RACE))
 
@@ -95,12 +95,16 @@ test-changed: test-tools ## Run the Go tests of the packages that differ from th
 test-short: test-changed
 
 .PHONY: test
-test: test-tools ## Set up, and run the quick tests of Go and Python, with a system test of each subject (RACE=1: with the race detector; SLOW=1: and the gate's slow tests, without it)
-	@deploy/dev/parts.sh python-agent $(if $(WITH_SLOW),test-go-both+python-newest,test-go+python-quick)
+test: test-tools ## Install the tools of the tests, and run the store's quick tests and the README's examples
+	@deploy/dev/parts.sh python-agent $(if $(WITH_SLOW),test-go-both+python-newest,test-go-store+python-store)
+
+.PHONY: test-quick
+test-quick: test-tools ## Run all quick tests of Go and Python, also those of jobs and cameras (RACE=1: with the race detector)
+	@deploy/dev/parts.sh python-agent test-go+python-quick
 
 .PHONY: test-go
 test-go: test-tools ## Run the quick Go tests alone
-	@deploy/dev/test-go.sh test | deploy/dev/summarize.py $(if $(WITH_RACE),race,test)
+	@deploy/dev/test-go.sh test | deploy/dev/summarize.py $(if $(and $(WITH_SLOW),$(WITH_RACE)),race)
 
 .PHONY: test-system
 test-system: test-tools ## Run the slow tests of Go and Python, the other system tests, the web UI's, and the models (RACE=1)
@@ -117,7 +121,9 @@ test-sqlite: setup ## Run the suites of objects, buckets, links, jobs and backup
 	{ go test -json -vet=off ./internal/storage/buckets ./internal/storage/links ./internal/jobs; \
 	  go test -json -vet=off -run TestBackupOfABucket ./internal/storage/backup; } | deploy/dev/summarize.py
 
-.PHONY: test-go-both test-go-system test-go-gate test-go-wide
+.PHONY: test-go-store test-go-both test-go-system test-go-gate test-go-wide
+test-go-store:
+	@deploy/dev/test-go.sh store | deploy/dev/summarize.py
 test-go-both:
 	@KEEP_GOING=1 deploy/dev/parts.sh test-go test-go-gate
 test-go-system:
@@ -190,8 +196,8 @@ python: setup python-agent ## Test the Python package alone, with the oldest and
 	@deploy/dev/parts.sh python-newest+python-oldest
 
 # They install nothing with apt-get, because they run beside Go's tests, and only one apt-get can run at a time.
-.PHONY: python-quick python-slow python-newest python-oldest
-python-quick python-slow python-newest python-oldest: python-%:
+.PHONY: python-store python-quick python-slow python-newest python-oldest
+python-store python-quick python-slow python-newest python-oldest: python-%:
 	@python3 client/python/check.py test $*
 
 # `make test` builds it first, because the releases that Go's tests build need the same dependencies.

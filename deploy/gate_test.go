@@ -134,7 +134,7 @@ func TestSummaryWarnsAboveTheBudget(t *testing.T) {
 {"Action":"pass","Package":"raftstore"}
 CPU time: 9005.00 s user, 0.50 s system
 `
-	wantOutput(t, summaryOf("test", "`make test-system`", events), false, `2\.0 s  9001\.5 s of CPU  internal/jobs/schedule\n`,
+	wantOutput(t, summaryOf("race", "`make test-system`", events), false, `2\.0 s  9001\.5 s of CPU  internal/jobs/schedule\n`,
 		`subjects\n 9001\.5 s  jobs  WARNING: above its \d+ s[^\n]*\n    3\.0 s  building\n    1\.0 s  video\n==`)
 }
 
@@ -178,16 +178,22 @@ func TestGateRunsEachTier(t *testing.T) {
 	wantOutput(t, gate(t), false, `make test: ok`, `make test-sqlite: ok`, `make e2e-chart: ok`, `make lint: ok`, `^test has RACE=1 SLOW=1\n`)
 
 	wantOutput(t, recipes("SLOW=1", "test", "test-go-both"), false, `test-go-both\+python-newest\n`, `KEEP_GOING=1 \S+ test-go test-go-gate\n`)
-	wantOutput(t, recipes("SLOW=", "test", "test-go"), false, `test-go\+python-quick\n`, `test-go\.sh test `)
+	wantOutput(t, recipes("SLOW=", "test", "test-go-store"), false, `test-go-store\+python-store\n`, `test-go\.sh store \| \S+\n`)
+	wantOutput(t, recipes("SLOW=", "test-quick", "test-go"), false, `test-go\+python-quick\n`, `test-go\.sh test `)
 	wantOutput(t, recipes("test-system", "test-go-system"), false, `test-go-system\+python-slow test-sqlite\n`, `test-go\.sh system `)
 	wantOutput(t, recipes("test-wide", "test-go-wide"), false, ` e2e\+`, ` test-go-wide\+python-oldest\+test-ffmpeg test-minio\n`, `test-go\.sh wide `)
 }
 
 func TestGateAsksForTheRaceDetectorOnlyInQuickTests(t *testing.T) {
 	wantOutput(t, gate(t), false, `^test has RACE=1 `)
-	wantOutput(t, recipes("RACE=1", "test-go", "test-go-gate"), false,
+	wantOutput(t, recipes("RACE=1", "SLOW=1", "test-go", "test-go-gate"), false,
 		`\ndeploy/dev/test-go\.sh test \| \S+ race\n`, `\nRACE=0 deploy/dev/test-go\.sh gate `)
 	wantOutput(t, recipes("RACE=", "test-go-wide"), false, `RACE=1 deploy/dev/test-go\.sh wide `)
+}
+
+func TestHelpBeginsWithTheTargetsOfAUser(t *testing.T) {
+	first := strings.Join([]string{"run", "stop", "test", "cluster", "build", "install"}, ` [^\n]+\n  `)
+	wantOutput(t, exec.Command("make", "-C", "..", "help"), false, `To use FrameDB:\n  `+first+` [^\n]+\n\n.*\n  test-quick `)
 }
 
 func TestStepShowsItsLogOnlyAfterAFailure(t *testing.T) {

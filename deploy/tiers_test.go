@@ -159,6 +159,8 @@ func TestTiersHaveEachPackageOnce(t *testing.T) {
 	const system = "./internal/soak/model ./internal/systemtest/cameras"
 	const later = " `make test-wide` runs: TestPlain"
 	c.wantPackages("test", quick+" 2 tests are left to `make test-system`"+later)
+	c.wantPackages("store", strings.Replace(quick, " ./internal/archtest", "", 1)+
+		" 2 tests are left to `make test-system` 1 tests are left to `make test-quick`")
 	c.wantPackages("system", system+" -run=^(TestPlain)$")
 	c.wantPackages("gate", "./internal/soak/model -run=^(TestPlain)$ 1 tests are left to `make test-wide`"+later)
 	c.wantPackages("wide", system+" -run=^(TestPlain)$")

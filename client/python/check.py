@@ -5,7 +5,8 @@ It makes its own virtual environments in the user's cache directory, where all c
 the oldest or the newest Python that is installed, from 3.10 on, and not again while none of their inputs has changed.
 
     test quick     the newest Python and libraries, without the tests that are marked as slow
-    test slow      the same, with only those
+    test store     the same, with only the files of STORE_TESTS
+    test slow      the newest Python and libraries, with only the slow tests
     test newest    the same, with all tests
     test oldest    the oldest Python, with the lowest versions that pyproject.toml allows
 """
@@ -33,10 +34,33 @@ OLDEST = (3, 10)
 TEST_TIMEOUT = 900  # seconds for one test
 MODEL_TIMEOUT = 1800  # seconds after which a test with a real model prints its stacks
 WEEK = 7 * 24 * 3600
-TIERS = {"quick": ["-m", "not slow"], "slow": ["-m", "slow"], "newest": [], "oldest": []}
+# What `make test` runs: the store's client, the basics of jobs and consumers, and the README's examples.
+STORE_TESTS = (
+    "tests/test_agents.py",
+    "tests/test_bucket_check.py",
+    "tests/test_class_cases.py",
+    "tests/test_clusters.py",
+    "tests/test_consume.py",
+    "tests/test_decrements.py",
+    "tests/test_documented_class.py",
+    "tests/test_failover.py",
+    "tests/test_fields.py",
+    "tests/test_frames.py",
+    "tests/test_get_many.py",
+    "tests/test_job.py",
+    "tests/test_manual.py",
+    "tests/test_metadata.py",
+    "tests/test_object_file.py",
+    "tests/test_objects.py",
+    "tests/test_plan.py",
+    "tests/test_redis.py",
+    "tests/test_replicas.py",
+)
+QUICK = ["-m", "not slow"]
+TIERS = {"store": [*QUICK, *STORE_TESTS], "quick": QUICK, "slow": ["-m", "slow"], "newest": [], "oldest": []}
 USAGE = (
     "usage: check.py bench [torch] | lint | models | page FILE [COMMAND] | python"
-    " | test quick|slow|newest|oldest [pytest's arguments]"
+    " | test store|quick|slow|newest|oldest [pytest's arguments]"
 )
 
 
@@ -194,6 +218,8 @@ def test():
     print(f"client/python: {versions(python)}{' (cached)' if is_cached else ''}: {output if code else summary(output)}")
     if tier == "quick" and not arguments and (left_out := re.search(r"(\d+) deselected", output)):
         print(f"client/python: left out {left_out[1]} slow tests, which `make test-system` runs")
+    if tier == "store":
+        print("client/python: left out most tests of jobs and cameras, which `make test-quick` runs")
     used = resource.getrusage(resource.RUSAGE_CHILDREN)
     print(f"client/python: test {tier} used {used.ru_utime + used.ru_stime:.0f} s of CPU time")
     return code

@@ -16,7 +16,7 @@ done <<<"$listed"
 
 # The marks of internal/testkit/tiertest read this.
 case $1 in
-  test) export FRAMEDB_TEST_WITHOUT=system,wide ;;
+  store | test) export FRAMEDB_TEST_WITHOUT=system,wide ;;
   wide) export FRAMEDB_TEST_WITHOUT= ;;
   *) export FRAMEDB_TEST_WITHOUT=wide ;;
 esac

@@ -2,6 +2,7 @@
 """tiers.py TIER prints what `go test` needs to run one tier: its packages, one on each line, the longest first.
 
 test     the packages outside SYSTEM_FOLDERS. A line counts the tests of the others.
+store    the same without BESIDE_THE_STORE, for `make test`. Another line counts the quick tests of those.
 system   the tests of SYSTEM_FOLDERS, and those that are marked as slow. A line with -run names them.
 gate     the same, but of WIDE_FOLDERS only the tests that are marked for the gate.
 wide     the tests of "system", and those that are marked as wide.
@@ -27,6 +28,25 @@ PYTHON = "client/python/"
 # `make test` does not even build these, except SMOKE.
 SYSTEM_FOLDERS = ("deploy/kubernetes", "httpapi/pagetest", "internal/soak", "internal/systemtest")
 SMOKE = "internal/systemtest/smoke"
+# `make test` leaves jobs, cameras, consumers and our own tools to `make test-quick` and the gate.
+BESIDE_THE_STORE = (
+    "actors/groups",
+    "actors/recorder",
+    "agent/cli/internal/cameras",
+    "agent/cli/internal/jobs",
+    "agent/demo",
+    "httpapi/internal/thumbnail",
+    "internal/archtest",
+    "internal/bench",
+    "internal/fleet",
+    "internal/frames/filerun",
+    "internal/frames/groupstore",
+    "internal/frames/runs",
+    "internal/jobs",
+    "internal/storage/links",
+    "internal/testkit",
+    "internal/video",
+)
 # The gate leaves the slow tests of cameras, recordings, consumers, runs and placement to `make test-wide`.
 WIDE_FOLDERS = (
     "actors/groups",
@@ -219,15 +239,15 @@ def rank(name: str) -> int:
 
 def main() -> None:
     """Print the packages, and the further lines of their tier."""
-    if sys.argv[1:] not in (["changed"], ["test"], ["system"], ["gate"], ["wide"]):
-        sys.exit("usage: tiers.py changed | test | system | gate | wide")
+    if sys.argv[1:] not in (["changed"], ["store"], ["test"], ["system"], ["gate"], ["wide"]):
+        sys.exit("usage: tiers.py changed | store | test | system | gate | wide")
     tier, packages = sys.argv[1], list_packages()
     chosen = {name for name, package in packages.items() if package.test_files}
 
     further = []
     if tier == "changed":
         chosen = changed(packages)
-    elif tier == "test":
+    elif tier in ("store", "test"):
         left_out = {name for name in chosen if tier_of(name) == "system"}
         chosen -= left_out
         further.append(f"{sum(len(packages[name].tests()) for name in left_out)} tests are left to `make test-system`")
@@ -236,6 +256,11 @@ def main() -> None:
         chosen = {name for name in chosen if tests[name]}
         further.append(f"-run=^({'|'.join(sorted({test for names in tests.values() for test in names}))})$")
 
+    if tier == "store":
+        beside = {name for name in chosen if any(map(PurePosixPath(name).is_relative_to, BESIDE_THE_STORE))}
+        chosen -= beside
+        quick = sum(len(packages[name].tests() - tests_of("wide", packages[name])) for name in beside)
+        further.append(f"{quick} tests are left to `make test-quick`")
     if tier == "gate":
         moved = sum(len(tests_of("system", packages[name]) - kept) for name, kept in tests.items())
         further.append(f"{moved} tests are left to `make test-wide`")
