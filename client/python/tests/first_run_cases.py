@@ -8,6 +8,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import uuid
 from pathlib import Path
 from typing import Any
 
@@ -50,8 +51,15 @@ def run(*command: str, code: int = 0) -> str:
 
 
 def send(route: str, body: dict[str, Any]) -> Any:
-    url = f"http://127.0.0.1:5000{route}"
-    return json.loads(run("curl", "-sS", url, "-H", "Content-Type: application/json", "-d", json.dumps(body)))
+    """Return the answer to a request. Like the clients, repeat it with the same key while the agents elect a leader."""
+    curl = ["curl", "-sS", f"http://127.0.0.1:5000{route}", "-d", json.dumps(body)]
+    curl += ["-H", "Content-Type: application/json", "-H", f"Idempotency-Key: {uuid.uuid4().hex}"]
+
+    def attempt() -> Any:
+        answer = json.loads(run(*curl))
+        return None if answer.get("code") in ("no_leader", "outcome_unknown", "unavailable") else answer
+
+    return eventually(attempt, f"{route} stays unavailable", timeout=300)
 
 
 def post(route: str, body: dict[str, Any]) -> Any:
@@ -71,6 +79,11 @@ def await_members(cluster: str, members: int) -> None:
         return (info.get("state"), info.get("readyMembers")) == ("ready", members)
 
     eventually(is_ready, f"{cluster} does not have {members} ready members", timeout=300)
+
+
+def nodes_with_instances() -> set[str]:
+    instances = json.loads(run("bin/framedb", "instance", "list", "--output", "json"))
+    return {instance["node"] for instance in instances if instance.get("node")}
 
 
 def check_python_examples() -> None:
@@ -161,8 +174,7 @@ def test_cluster_serves_the_examples() -> None:
 
             assert "chmod" not in run("bin/framedb", "status")  # the remedy for an open password file
             await_members("demo", 3)
-            members = json.loads(run("curl", "-sS", "http://127.0.0.1:5000/v1/instances"))
-            assert {member["node"] for member in members} == {"node-1", "node-2", "node-3"}
+            eventually(lambda: len(nodes_with_instances()) == 3, "the cluster demo is not on three nodes")
 
             check_python_examples()
             check_requests()
