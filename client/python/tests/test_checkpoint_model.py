@@ -247,7 +247,9 @@ class Model:
 
             after, warned = held_answers(self.version_folder(step)), {call.args[0] for call in warn.call_args_list}
             for place, answer in contents.items():
-                if answer in after[place[0]] or (step in CHAINS[0] and answer in set().union(*after.values())):
+                # A file takes the record of an equal file only if it has no answer of its own.
+                may_borrow = step in CHAINS[0] and not self.rivals(inputs[place], before)
+                if answer in after[place[0]] or (may_borrow and answer in set().union(*after.values())):
                     self.check_import(inputs[place], answer, before)
                     self.ledger.add(inputs[place], answer, self.first_run_of_agent)
                 else:
@@ -258,9 +260,13 @@ class Model:
     def check_import(self, given: Input, answer: str, before: dict[str, set[str]]) -> None:
         """Fail if the directory has taken an answer although it had one for that input from elsewhere."""
         if answer not in set().union(*before.values()):
-            saved = before[given.key].intersection(self.ledger.answers_for(given, lambda _: False, self.has_fields))
-            rivals = {one for one in saved if run_of(one) not in self.agent_job(given.step).runs}
+            rivals = self.rivals(given, before)
             assert not rivals, f"the directory has imported {answer} beside {rivals}"
+
+    def rivals(self, given: Input, held: dict[str, set[str]]) -> set[str]:
+        """Return the directory's answers for an input that the agent has never had."""
+        saved = held[given.key].intersection(self.ledger.answers_for(given, lambda _: False, self.has_fields))
+        return {one for one in saved if run_of(one) not in self.agent_job(given.step).runs}
 
     def note_rivals(self, given: Input, held: set[str]) -> None:
         """Follow a result that the directory has not taken. Its own answer must save that input's calls."""
@@ -487,6 +493,24 @@ def test_directory_from_another_machine_keeps_its_answers_and_versions(tmp_path:
         model.run_chain()
         model.do_switch_agent()
         model.do_read()
+
+
+@pytest.mark.slow
+def test_import_for_an_equal_file_hides_no_difference(tmp_path: Path) -> None:
+    with contextlib.closing(Model(1, tmp_path)) as model:
+        model.chain, model.uses["files"] = ("files",), []
+        model.write("a.txt", "unique")
+        model.run_chain()
+
+        model.do_switch_agent()
+        model.do_switch_directory()
+        model.run_chain()
+        model.write("copy.txt", "unique")
+        model.run_chain()
+
+        model.do_switch_directory()
+        model.run_chain()  # imports the answer that both files have, but only for the copy
+        model.run_chain()
 
 
 def seconds_of(duration: str) -> int:

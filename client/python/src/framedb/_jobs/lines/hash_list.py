@@ -36,6 +36,9 @@ class HashList:
                 yield position
             position = self._previous[position]
 
+    def has_at(self, position: int, digest: bytes) -> bool:
+        return self._keys[position] == int.from_bytes(digest[:8], "little")
+
     def last(self, digest: bytes) -> int:
         """Return -1 for an unknown hash."""
         return next(self.find(digest), -1)

@@ -281,6 +281,11 @@ class Index:
     def has(self, answer_id: str) -> bool:
         return self._ids.last(bytes.fromhex(answer_id)) >= 0
 
+    def has_for_its_key(self, checkpoint: Checkpoint) -> bool:
+        """Unlike `has`, this leaves out the records of equal files, which may share an answer's ID."""
+        answer_id = bytes.fromhex(checkpoint.id)
+        return any(self._ids.has_at(number, answer_id) for number in self._by_key.find(hash_of_key(checkpoint.key)))
+
     def find(self, calls: set[str], key: str) -> tuple[Checkpoint, Rows] | None:
         """Return a verified answer for one of the calls. The key's own wins, then the oldest, then the lowest ID."""
         with self._lock:

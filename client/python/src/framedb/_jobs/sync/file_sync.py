@@ -52,11 +52,12 @@ class FileSync:
         superseded = []
         for item, inline in inputs:
             found = self._calls.of_result(item)
-            if not found or self._index.has(found.id):
+            if not found or self._index.has_for_its_key(found):
                 continue
 
             rival = self._rival(item, found)
-            if not (rival or writer) or not (data := self._agent.read(item["result"], inline)):
+            is_missing = not self._index.has(found.id)
+            if not (rival or (writer and is_missing)) or not (data := self._agent.read(item["result"], inline)):
                 continue
 
             if rival and hash_of_pieces(rival[1].pieces(PIECE)) != hash_of_pieces(data.pieces(PIECE)):
@@ -64,7 +65,7 @@ class FileSync:
                 self.folder.warn_of_difference(found.key, is_older)
                 if is_older:
                     superseded.append(item["key"])
-            elif writer:
+            elif writer and is_missing:
                 self.folder.announce_import()
                 writer.add_or_fail((found._asdict() if found.time else found.taken_by(found.key), data))
         self._agent.drop(superseded)
