@@ -101,18 +101,27 @@ func (m *mixture) add(result *bodies.Entry) {
 
 // summary returns nil unless two authors differ.
 func (m *mixture) summary() *jobwire.Mixture {
-	var all []string
-	isMixed := false
+	var all, suspects []string
+	isCertain := false
 
-	for i, a := range m.authors {
-		for _, b := range m.authors[:i] {
-			names, differ := functions.Compare(m.definition.function(a), m.definition.function(b))
-			all, isMixed = functions.Union(all, names), isMixed || differ
+	for i, author := range m.authors {
+		for _, other := range m.authors[:i] {
+			a, b := m.definition.function(author), m.definition.function(other)
+			if names, differ := functions.Compare(a, b); differ {
+				all = functions.Union(all, names)
+				suspects = functions.Union(suspects, []string{a.Fingerprint, b.Fingerprint})
+
+				// The functions of two methods are compared by their code, which no parts can refute.
+				isCertain = isCertain || len(names) > 0 || !functions.HasChanged(a.Fingerprint, b.Fingerprint)
+			}
 		}
 	}
 
-	if !isMixed {
-		return nil
+	switch {
+	case isCertain:
+		return &jobwire.Mixture{Differences: all}
+	case len(suspects) > 0:
+		return &jobwire.Mixture{Functions: suspects}
 	}
-	return &jobwire.Mixture{Differences: all}
+	return nil
 }

@@ -55,3 +55,22 @@ def test_directory_imports_no_differing_row_of_other_fields(
     job.run(model("late"))
     forget(job)
     assert (authors(job), caplog.text.count("have different answers")) == ({"cluster"}, warnings)
+
+
+@pytest.mark.parametrize("runs_again", [True, False])
+@pytest.mark.parametrize("second", ["first", "second"])
+def test_moved_project_with_added_fields_warns_only_of_another_function(
+    laptop: framedb.FrameDB, table: Path, second: str, runs_again: bool, caplog: Any
+) -> None:
+    open_job(laptop, table, "own", None).run(model("first"))
+    table.write_text(TABLE + "cat,4\n")
+    open_job(laptop, table, "own", "text").run(model(second))
+
+    moved = table.parent.rename(table.parent.with_name("moved")) / table.name
+    job = open_job(laptop, moved, "own", "text")
+    if runs_again:
+        job.run(model(second))
+
+    assert authors(job) == {"first", second}
+    mixtures = [message for message in caplog.messages if "several functions" in message]
+    assert ["which differ in name:" in message for message in mixtures] == ([] if second == "first" else [True])

@@ -13,4 +13,6 @@ type Function struct {
 type Mixture struct {
 	// Differences names the parts that differ, as far as they are known.
 	Differences []string `json:"differences,omitempty"`
+	// Functions has their fingerprints, if those are all that is known to differ. A reader may know their parts.
+	Functions []string `json:"functions,omitempty"`
 }

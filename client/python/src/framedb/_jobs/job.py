@@ -834,7 +834,10 @@ class Job:
             note = "job %s: results whose files are gone are left out (%d): missing_inputs=True includes them"
             _log.warning(note, self.name, gone)
         if "mixture" in counts and reading.is_for_user:
-            warn_of_mixture(self.name, counts["mixture"])
+            checkpoints = self._checkpoints()
+            mixture = checkpoints.review(counts["mixture"]) if checkpoints else counts["mixture"]
+            if mixture is not None:
+                warn_of_mixture(self.name, mixture)
         if not reading.warns:
             return
 

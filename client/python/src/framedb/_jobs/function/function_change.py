@@ -33,3 +33,16 @@ def describe_change(others: Mapping[str, set[str]], answers: Counter[str]) -> Me
     kept = sum(answers[fingerprint] for fingerprint in others)
     differences = {name for fingerprint, names in others.items() if answers[fingerprint] for name in names}
     return {"kept": kept, "mixture": {"differences": sorted(differences)}} if kept else None
+
+
+def review_mixture(mixture: Message, parts: Mapping[str, Message]) -> Message | None:
+    """Compare the functions that an agent knows only by their fingerprints. Return None if they do not differ."""
+    fingerprints = mixture["functions"]
+    if not all(map(parts.get, fingerprints)):
+        return mixture
+
+    differences: set[str] = set()
+    for fingerprint in fingerprints:
+        function = {"fingerprint": fingerprint, "parts": parts[fingerprint]}
+        differences.update(*other_functions(function, fingerprints, parts).values())
+    return {"differences": sorted(differences)} if differences else None

@@ -14,6 +14,7 @@ from ..._errors import NotFoundError, UnavailableError
 from ..answers.file_checkpoints import FileCheckpoints
 from ..answers.part_checkpoints import PartCheckpoints
 from ..executor.parts import PartKind
+from ..function.function_change import review_mixture
 from ..run import Run
 from ..segments.checkpoint import FileCalls
 from ..segments.segments import ANSWERS, CANCELLED, list_segments
@@ -76,6 +77,16 @@ class CheckpointDir:
     def drop_superseded(self, version: str) -> None:
         with explaining(), contextlib.suppress(UnavailableError):  # results stay readable without their files
             self._sync(version).drop_superseded()
+
+    def review(self, mixture: Message) -> Message | None:
+        """Correct the agent's report of several functions. It lacks the parts of those whose answers were restored."""
+        if "functions" not in mixture:
+            return mixture
+
+        with explaining():
+            heads = (record.head for _, record in self._sync(self.agent.version()).folder.records(ANSWERS))
+            parts = {str(head.get("fingerprint")): head["parts"] for head in heads if type(head.get("parts")) is dict}
+        return review_mixture(mixture, parts)
 
     def is_shared(self) -> bool:
         """Report whether the job's segments may have answers for other files than the handle's."""
