@@ -77,6 +77,18 @@ def test_gray_mask_with_a_transparent_class_keeps_its_classes(depth: Any) -> Non
 
 
 @pytest.mark.usefixtures("decoders")
+@pytest.mark.parametrize("transparent", range(4))
+def test_deep_gray_has_only_its_transparent_value_on_white(transparent: int) -> None:
+    values = [0, 255, 100 * 257, 100 * 257 + 1]
+    item = item_of(saved(Image.fromarray(np.uint16([values])), "PNG", transparency=values[transparent]))
+
+    wanted = [0, 1, 100, 100]
+    wanted[transparent] = 255
+    for pixels in (item.numpy(), np.asarray(item.image())):
+        assert np.allclose(pixels[0].T, [wanted] * 3, atol=1)
+
+
+@pytest.mark.usefixtures("decoders")
 @pytest.mark.parametrize(("other_alpha", "expected"), [(0, [20, 50, 100]), (255, [255, 255, 255])])
 def test_bmp_is_opaque_if_all_its_alpha_is_zero(other_alpha: int, expected: list[int]) -> None:
     header = struct.pack("<IiiHHI20x4I68x", 124, 2, 1, 1, 32, 3, 0xFF0000, 0xFF00, 0xFF, 0xFF000000)

@@ -103,6 +103,10 @@ def _with_hidden_alpha(picture: Any, data: memoryview, header: Header | None) ->
         image = pillow.open(io.BytesIO(data))
         if image.mode[-1] not in "Aa" and "transparency" not in image.info:
             return picture
+        if picture.ndim == 2 and picture.dtype == "u2":  # Pillow would clip the grays before it compares them
+            alpha = (picture != image.info.get("transparency")).astype(np.uint16) * 65535
+            return np.dstack([picture, picture, picture, alpha])
+
         whole = upright(from_pillow(image.convert("RGBA")), header.orientation if header else 1)
     except (OSError, ValueError, SyntaxError, pillow.DecompressionBombError):
         return picture
@@ -114,8 +118,7 @@ def _with_hidden_alpha(picture: Any, data: memoryview, header: Header | None) ->
     if picture.dtype == "u1":
         return whole
 
-    colors = [picture] * 3 if picture.ndim == 2 else [picture]  # Pillow has only 8 of their bits
-    return np.dstack([*colors, whole[:, :, 3].astype(np.uint16) * 257])
+    return np.dstack([picture, whole[:, :, 3].astype(np.uint16) * 257])  # Pillow has only 8 bits of the colors
 
 
 def _warn_of_further_images(data: memoryview, format: str, warn: Warn) -> None:
