@@ -47,10 +47,13 @@ func (f *failedBatch) pieceAt(position int) batchPiece {
 	return batchPiece{of: f, number: ((position+1)*count - 1) / f.size}
 }
 
-// wrongCountError is returned for a call with another number of results than of items.
+// wrongCountError is returned for a call with another number of results than of items, or with one that may fit by chance.
 type wrongCountError struct{ results, items int }
 
 func (e wrongCountError) Error() string {
+	if e.results == e.items {
+		return fmt.Sprintf("the function returns %d results for other batch sizes too", e.results)
+	}
 	return fmt.Sprintf("the function has returned %d results for %d items: return one for each", e.results, e.items)
 }
 

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"maps"
 	"os"
@@ -99,9 +100,9 @@ func (c batchCase) run(t *testing.T, isEager bool) {
 	}
 
 	var warnings []string
-	run := &jobRun{job: &Job{client: &Client{log: slog.New(slog.DiscardHandler)}}, turns: semaphore.NewWeighted(maxJobWorkers)}
-	run.limiter = rate.NewLimiter(1, rate.DefaultMaxOutage)
-	run.size = &batchSize{size: c.Batch, limit: c.Batch, warn: func(text string) { warnings = append(warnings, text) }}
+	var sent bytes.Buffer
+	jc := newBatchConn(c.Batch, &sent, func(text string) { warnings = append(warnings, text) })
+	run := jc.run
 	run.f = func(_ context.Context, items []*JobItem) ([]JobResult, error) {
 		if len(calls) == 0 {
 			t.Fatal("got a further call, want none")
@@ -112,8 +113,6 @@ func (c batchCase) run(t *testing.T, isEager bool) {
 		return call.run(t, items)
 	}
 
-	var sent bytes.Buffer
-	jc := &jobConn{run: run, items: newJobQueue(), out: bufio.NewWriter(&sent)}
 	work := func() {
 		for call := jc.items.take(t.Context(), run.size.get()); call != nil; call = jc.items.take(t.Context(), run.size.get()) {
 			jc.process(call)
@@ -142,6 +141,44 @@ func (c batchCase) run(t *testing.T, isEager bool) {
 	if !slices.EqualFunc(warnings, c.Warnings, strings.Contains) {
 		t.Errorf("got the warnings %q, want %q", warnings, c.Warnings)
 	}
+}
+
+func TestJobBatchInProgressDoesNotFitByChance(t *testing.T) {
+	var sent bytes.Buffer
+	jc := newBatchConn(4, &sent, func(string) {})
+
+	other := &jobConn{run: jc.run, items: newJobQueue(), out: bufio.NewWriter(io.Discard)}
+	for id := range uint64(4) {
+		other.items.add(&JobItem{id: 3 + id}, false, id < 3)
+	}
+	jc.items.add(&JobItem{id: 1}, false, true)
+	jc.items.add(&JobItem{id: 2}, false, false)
+
+	jc.run.f = func(ctx context.Context, items []*JobItem) ([]JobResult, error) {
+		switch len(items) {
+		case 1:
+			return batchCall{Size: 1}.run(t, items)
+		case 2:
+			other.process(other.items.take(ctx, 4))
+		}
+		return make([]JobResult, 2), nil
+	}
+	for call := jc.items.take(t.Context(), 4); call != nil; call = jc.items.take(t.Context(), 4) {
+		jc.process(call)
+	}
+
+	want := map[uint64]string{1: "result1", 2: "result2"}
+	if got := answersIn(&sent); !maps.Equal(got, want) {
+		t.Errorf("got the answers %v, want %v", got, want)
+	}
+}
+
+// newBatchConn returns a connection without an agent. Its run still lacks the function.
+func newBatchConn(batch int, sent *bytes.Buffer, warn func(string)) *jobConn {
+	run := &jobRun{job: &Job{client: &Client{log: slog.New(slog.DiscardHandler)}}, turns: semaphore.NewWeighted(maxJobWorkers)}
+	run.limiter = rate.NewLimiter(2, rate.DefaultMaxOutage)
+	run.size = &batchSize{size: batch, limit: batch, warn: warn}
+	return &jobConn{run: run, items: newJobQueue(), out: bufio.NewWriter(sent)}
 }
 
 // answersIn returns the op and the data of all answers for each item.

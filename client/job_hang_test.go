@@ -50,6 +50,7 @@ func TestJobCallOfAnEndedWorkerKeepsItsTimeout(t *testing.T) {
 
 			returned := make(chan struct{})
 			run := &jobRun{opts: JobOptions{Timeout: time.Minute}, hangs: &jobHangs{workers: 1, calls: map[*jobCall]bool{}}}
+			run.size = &batchSize{size: 1, limit: 1}
 			run.f = func(context.Context, []*JobItem) ([]JobResult, error) {
 				defer close(returned)
 				stop()

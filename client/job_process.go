@@ -178,6 +178,9 @@ func (jc *jobConn) call(call *jobCall) (results []JobResult, err error) {
 	if err == nil && len(results) != len(call.items) {
 		err = wrongCountError{results: len(results), items: len(call.items)}
 	}
+	if err == nil && jc.run.size.mayFitByChance(len(results)) { // another call has shown that meanwhile
+		err = wrongCountError{results: len(results), items: len(call.items)}
+	}
 	return results, err
 }
 
