@@ -18,8 +18,10 @@ func mayLieOn(home personal.Home, kind netfs.Kind) bool {
 }
 
 // HomeWarning returns what to tell the user of a personal agent with its data in dir, or "".
-func HomeWarning(dir string) string {
-	if netfs.KindOf(dir) != netfs.Parallel {
+func HomeWarning(dir string) string { return warningFor(netfs.KindOf(dir)) }
+
+func warningFor(kind netfs.Kind) string {
+	if kind != netfs.Parallel {
 		return ""
 	}
 	return "the personal agent's data is on a network file system, where a database is not safe: " +

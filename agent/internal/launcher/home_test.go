@@ -2,6 +2,7 @@ package launcher
 
 import (
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/framedb/framedb/internal/disk/netfs"
@@ -18,5 +19,15 @@ func TestHomeOnAParallelFileSystemMustExist(t *testing.T) {
 		if got := [2]bool{mayLieOn(fresh, kind), mayLieOn(used, kind)}; got != want {
 			t.Errorf("kind %d: got %v for a new and a used home, want %v", kind, got, want)
 		}
+	}
+}
+
+func TestHomeWarningIsOnlyForAParallelFileSystem(t *testing.T) {
+	got := warningFor(netfs.Parallel)
+	if !strings.Contains(got, "network file system") || !strings.Contains(got, "XDG_DATA_HOME") || strings.Contains(got, "\n") {
+		t.Errorf("got %q, want the cause and the remedy in one line, which fits a header", got)
+	}
+	if got := warningFor(netfs.Local); got != "" {
+		t.Errorf("got %q for a local disk, want no warning", got)
 	}
 }
