@@ -250,8 +250,10 @@ screenshots: test-tools python-agent ## Run the tutorial and the README's detect
 	  'FRAMEDB_TEST_PAGE=http://127.0.0.1:5000/ FRAMEDB_TEST_SHOTS="$(CURDIR)/docs/images" "$(CURDIR)/.cache/screenshots.test" -test.run Manual'
 	FRAMEDB_TEST_SCREENSHOTS="$(CURDIR)/.cache/screenshots.test" FRAMEDB_TEST_SHOTS="$(CURDIR)/docs/images" python3 client/python/check.py models -k readme
 	mkdir -p .cache/shots
-	FRAMEDB_TEST_SHOTS="$(CURDIR)/.cache/shots" go test -count=1 -run TestPageShowsObjectsWithTheirResults ./httpapi/pagetest
+	FRAMEDB_TEST_SHOTS="$(CURDIR)/.cache/shots" go test -count=1 -run 'TestPageShowsObjectsWithTheirResults|TestStoreViews' ./httpapi/pagetest
 	cp .cache/shots/job-small.png docs/images/job.png
+	cp .cache/shots/layout-store-overview.png docs/images/overview.png
+	cp .cache/shots/layout-store-cluster.png docs/images/cluster.png
 
 .PHONY: bench
 bench: setup build ## Measure: a table with ratios against named peers (BENCH_ARGS="-h" for its flags)

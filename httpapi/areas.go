@@ -195,7 +195,7 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 			Password: cfg.Password, OtherPasswords: cfg.OtherPasswords, Authority: cfg.authority(), Store: cfg.Store, Sync: cfg.Sync, Tokens: cfg.Tokens.inner(),
 			Members: cfg.Members, Findings: cfg.Findings, Senders: ingest.Findings, Ingest: ingest.Status, Ready: cfg.Ready, Gatherer: cfg.Gatherer, S3URL: cfg.S3URL,
 			Kubernetes: cfg.Nodes != nil, Objects: cfg.Objects, Control: s.control, Activity: samples, Uploads: buckets.Findings, Others: s.peerClient, Stopping: s.stopping,
-			Stores: cfg.Agent.Buckets.StoreNames(), Jobs: jobs.Findings, IsPersonal: cfg.Agent.IsPersonal,
+			Stores: cfg.Agent.Buckets.StoreNames(), Jobs: jobs.Findings, Traffic: s.traffic, IsPersonal: cfg.Agent.IsPersonal,
 		}),
 		frames: frameapi.New(frameapi.Config{
 			Store: cfg.Store, Counters: cfg.Counters, Control: s.control, Clusters: s.clusters, Activity: samples, JPEGs: jpegs, Scaler: scaler,

@@ -69,3 +69,17 @@ func readByGo(t *testing.T, url, ifMatch string) string {
 	}
 	return string(body)
 }
+
+func TestObjectIsAnAttachmentOnlyWithoutAType(t *testing.T) {
+	t.Parallel()
+	a, _ := withRedis(t, 1)
+	for contentType, want := range map[string]string{"": "attachment", "video/mp4": ""} {
+		object := "/v1/framedbs/real/objects/clip" + want + ".mp4"
+		a.do("PUT", object, "a video", "Content-Type", contentType).want(t, 201)
+
+		got := a.get(object).want(t, 200).header
+		if got.Get("Content-Type") != contentType || got.Get("Content-Disposition") != want {
+			t.Errorf("got the headers %v, want the type %q and the disposition %q", got, contentType, want)
+		}
+	}
+}

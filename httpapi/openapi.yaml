@@ -786,6 +786,29 @@ paths:
       responses:
         '200': {description: where its sources went, content: {application/json: {schema: {$ref: '#/components/schemas/RemovedCluster'}}}}
         default: *failure
+  /v1/clusters/{name}/usage:
+    parameters: *clusterPath
+    get:
+      operationId: getClusterUsage
+      tags: [clusters]
+      summary: Ask each member for its memory and its replication lag
+      responses:
+        '200':
+          description: the members
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  type: object
+                  required: [framedb_id, used_bytes, limit_bytes]
+                  properties:
+                    framedb_id: {type: string}
+                    used_bytes: {type: integer}
+                    limit_bytes: {type: integer, description: its maxmemory; 0 is none}
+                    lag_bytes: {type: integer, description: "bytes of the master's writes that a replica lacks; absent for a master, and if unknown"}
+                    unreachable: {type: string, description: why the query failed; the numbers are 0 then}
+        default: *failure
   /v1/clusters/{name}/topology:
     parameters: *clusterPath
     get:
@@ -2728,6 +2751,31 @@ paths:
       responses:
         '200': {description: activity, content: {application/json: {schema: {$ref: '#/components/schemas/Activity'}}}}
         default: *failure
+  /v1/traffic:
+    get:
+      operationId: traffic
+      tags: [agent]
+      summary: Requests and bytes that each agent and each cluster's master has served since its start
+      responses:
+        '200':
+          description: the totals, in which no byte counts twice
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [totals, uncounted]
+                properties:
+                  totals: {type: array, items: {$ref: '#/components/schemas/TrafficTotals'}}
+                  uncounted: {type: array, description: 'live agents that did not answer, or are too old to count', items: {type: string}}
+        default: *failure
+  /v1/traffic/node:
+    get:
+      operationId: nodeTraffic
+      tags: [agent]
+      summary: This agent's part of /v1/traffic
+      responses:
+        '200': {description: its totals, content: {application/json: {schema: {$ref: '#/components/schemas/TrafficTotals'}}}}
+        default: *failure
   /v1/inputs:
     get:
       operationId: listInputs
@@ -3158,6 +3206,20 @@ components:
               frames: {type: number, description: frames written per second}
               bytes: {type: number, description: frames written per second}
               acknowledged: {type: number, description: 'frames each second, once for each consumer group'}
+    TrafficTotals:
+      type: object
+      description: >-
+        An agent counts all its requests for objects, and the bytes for persistent instances.
+        A cluster's master counts the bytes of all its clients.
+      required: [run, at, requests, received_bytes, sent_bytes]
+      properties:
+        node: {type: string, description: present for an agent}
+        cluster: {type: string, description: present for a master}
+        run: {type: string, description: identifies the process; subtract only the totals of one run}
+        at: {type: string, format: date-time}
+        requests: {type: integer, description: 0 for a master}
+        received_bytes: {type: integer}
+        sent_bytes: {type: integer}
     NewestFrame:
       type: object
       required: [source_id, node_tag, cluster]

@@ -211,6 +211,8 @@ func TestFrameResponsesMatchOpenAPI(t *testing.T) {
 		{"POST /v1/frames/:source/decr", "/v1/frames/cam/decr", `{"decrements":[{"key":"ref__cam?0?0__7","by":1,"sizes":["8x8"]}]}`},
 		{"POST /v1/frames/:source/decr", "/v1/frames/cam/decr", `{"decrements":[{"key":"ref__cam?0?0__7","by":1,"sizes":["8x8"]}]}`},
 		{"GET /v1/frames/:source/:key", frame + "__8x8", ""},
+		{"GET /v1/clusters/:name/usage", "/v1/clusters/real/usage", ""},
+		{"GET /v1/traffic", "/v1/traffic", ""},
 		{"GET /v1/clusters/:name/topology", "/v1/clusters/real/topology", ""},
 		{"POST /discovery/getMaster", "/discovery/getMaster", `{"framedb_id":"real"}`},
 		{"POST /discovery/getSlaves", "/discovery/getSlaves", `{"framedb_id":"real"}`},

@@ -10,6 +10,7 @@ import (
 	"mime"
 	"net/http"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -20,8 +21,7 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/web"
 )
 
-// pageFiles holds the web page at /. The files are served as they are written; there is no build
-// step.
+// pageFiles holds the web page at /. There is no build step.
 //
 //go:embed page
 var pageFiles embed.FS
@@ -37,6 +37,10 @@ type pageFile struct {
 	body, gzipped     []byte
 }
 
+// scriptPadding matches the indentation of scripts, and comments that fill a line. They would be an eighth of
+// the download. Line numbers stay the same without them. No string of a script may span lines.
+var scriptPadding = regexp.MustCompile(`(?m)^\t*(//.*)?`)
+
 // pageIndex maps paths below / to files. The path of index.html is empty.
 var pageIndex = sync.OnceValue(func() map[string]pageFile {
 	files := map[string]pageFile{}
@@ -45,6 +49,9 @@ var pageIndex = sync.OnceValue(func() map[string]pageFile {
 			return err
 		}
 		body, err := pageFiles.ReadFile(name)
+		if path.Ext(name) == ".js" {
+			body = scriptPadding.ReplaceAll(body, nil)
+		}
 		sum := sha256.Sum256(body)
 		files[strings.TrimSuffix(name, "page/index.html")] = pageFile{mime.TypeByExtension(path.Ext(name)), `"` + hex.EncodeToString(sum[:8]) + `"`, body, gzipped(body)}
 		return err

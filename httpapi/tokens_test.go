@@ -339,4 +339,4 @@ func TestTokensAreForwarded(t *testing.T) {
 	}
 }
 
-var forAgents = regexp.MustCompile(`^(POST /v1/(sync|clusters/.*/(sync|failover))|GET /v1/(ingest|unstored|findings/node|frames/[^/]*/.*__.*))$`)
+var forAgents = regexp.MustCompile(`^(POST /v1/(sync|clusters/.*/(sync|failover))|GET /v1/(ingest|unstored|findings/node|traffic/node|frames/[^/]*/.*__.*))$`)

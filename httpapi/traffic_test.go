@@ -2,6 +2,8 @@ package httpapi_test
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -61,5 +63,19 @@ func TestInstanceMetricsNameOnlyExistingInstances(t *testing.T) {
 		if strings.Contains(line, "alpha") || strings.Contains(line, "stranger") {
 			t.Fatalf("got %s, want no series of a removed or unknown instance", line)
 		}
+	}
+}
+
+func TestTrafficNamesAgentsThatLackTheRoute(t *testing.T) {
+	older := httptest.NewServer(http.NotFoundHandler())
+	defer older.Close()
+	a := newAPI(t, func(cfg *httpapiConfig) {
+		cfg.Members = func() []wire.Member {
+			return []wire.Member{{Name: "n1", Alive: true}, {Name: "older", Alive: true, Address: older.Listener.Addr().String()}, {Name: "dead"}}
+		}
+	})
+
+	if got := a.get("/v1/traffic").want(t, 200).body; !strings.Contains(got, `"uncounted":["older"]`) || strings.Count(got, `"node"`) != 1 {
+		t.Errorf("got %s, want the totals of n1, and the older agent as uncounted", got)
 	}
 }

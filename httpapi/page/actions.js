@@ -38,6 +38,31 @@ export const createBucket = withStatus((status) => ({
 	done: (v) => change('POST', 'v1/buckets?wait=0', { name: v.name, node_tag: v.tag, size: v.size }),
 	success: (v) => `${v.name} is being created.`,
 }));
+export const resizeBucket = ({ framedb_id: id, bodies }) => runAction({
+	title: `Resize ${id}`, text: 'Puts fail when the bucket is full. If it holds recordings, a smaller size may delete the oldest ones.',
+	fields: [{ name: 'size', label: 'Size', value: bodies.size, pattern: '[0-9]+(\\.[0-9]+)?[kKMGTP]i?B?', hint: 'Such as 500GiB. Empty: it may fill its disk' }],
+	line: (v) => `framedb bucket update ${shell(id)} --size ${shell(v.size || 'none')}`, confirm: 'Resize the bucket',
+	done: (v) => change('PATCH', `v1/buckets/${path(id)}?wait=0`, { size: v.size || 'none' }),
+	success: (v) => (v.size ? `${id} may hold ${v.size}.` : `${id} has no limit.`),
+});
+export const removeBucket = ({ framedb_id: id, links }) => runAction({
+	title: `Remove ${id}?`, text: `All its objects are deleted, including recordings and the results of jobs.${links ? ' The originals of linked folders stay.' : ''}`,
+	line: () => `framedb bucket remove ${shell(id)}`, confirm: 'Remove the bucket', danger: true, retype: id,
+	done: () => change('DELETE', `v1/buckets/${path(id)}?wait=0`),
+	success() {
+		location.hash = '#/instances';
+		return `${id} is being removed.`;
+	},
+});
+
+// The request names the new master, so a retry cannot cause a second failover. It has to wait, because its end cancels the failover.
+export const failOver = (c, candidates) => runAction({
+	title: `Fail over ${c.name}?`, text: 'Writes pause for a second or two, until the new master has all data. Programs then follow it.',
+	fields: [{ name: 'to', label: 'New master', options: candidates }],
+	line: (v) => `framedb cluster failover ${shell(c.name)} --to ${shell(v.to)}`, confirm: 'Change the master',
+	done: (v) => change('POST', `v1/clusters/${path(c.name)}/failover?wait=120s`, { to: v.to }, { timeout: 130000 }),
+	success: (v) => `${v.to} is the master.`,
+});
 // A quorum that was a majority stays a majority. Any other is kept as far as it fits.
 const quorumFor = (c, replicas) => (c.quorum === majority(c.replicas) ? majority(replicas) : Math.min(c.quorum, replicas));
 export const scaleCluster = (c) => runAction({

@@ -23,6 +23,9 @@ export const addressed = (line) => (session.personal ? line.replace(/^framedb (?
 // isNarrow reports whether the token allows only some sources. Such a token cannot read groups, cameras or findings.
 export const isNarrow = () => Boolean(session.sources);
 
+// A narrow token may not list the instances, so it gets those that it names.
+export const instancesOfToken = () => session.instances.filter((name) => !/[*?[]/.test(name));
+
 export function setToken(token) {
 	session.token = token;
 	session.role = null;
@@ -109,10 +112,10 @@ addEventListener('pointerdown', () => {
 export const get = async (url, options) => (await send(url, options)).body;
 
 // change sends a body as JSON. All attempts have the same idempotency key, so the agent applies it once.
-export function change(method, url, body) {
+export function change(method, url, body, options) {
 	const headers = { 'Idempotency-Key': crypto.getRandomValues(new BigUint64Array(2)).join('-') };
 	if (body) headers['Content-Type'] = 'application/json';
-	return retry(() => send(url, { method, headers, body: body && JSON.stringify(body) }));
+	return retry(() => send(url, { method, headers, body: body && JSON.stringify(body), ...options }));
 }
 
 // retry repeats f after transient failures: until the signal is aborted or, without a signal, for about ten seconds.

@@ -3,9 +3,12 @@ import { $, setCurrent, flat, h, icon, announce, state } from './dom.js';
 import { addressed, backoff, Failure, get, connectionEvents, isNarrow, session, setToken, takeTokenFromAddress } from './api.js';
 import { queryChanged, route } from './address.js';
 import { button } from './dialog.js';
+import { cluster } from './cluster.js';
 import { clusters } from './clusters.js';
 import { groups } from './groups.js';
+import { instance, instances } from './instances.js';
 import { jobs } from './jobs.js';
+import { nodes } from './nodes.js';
 import { objects } from './objects.js';
 import { overview } from './overview.js';
 import { newView } from './poll.js';
@@ -14,12 +17,17 @@ import { sources } from './sources.js';
 import { token } from './token.js';
 
 // A view maps the segments of the address to elements. It registers its keyboard shortcuts in `keys`.
-const views = { __proto__: null, '': overview, overview, sources: (id, tag) => (id ? source(id, tag, keys) : sources()), groups, objects, jobs, clusters };
+const views = {
+	__proto__: null, '': overview, overview, nodes, groups, objects, jobs,
+	instances: (id) => (id ? instance(id) : instances()),
+	clusters: (name) => (name ? cluster(name) : clusters()),
+	sources: (id, tag) => (id ? source(id, tag, keys) : sources()),
+};
 let keys = {};
 let shownRoute = null;
 let connected = false; // the agent has answered the first request
 
-const isAllowed = (view) => !isNarrow() || view === 'sources' || Boolean(session.instances && ['objects', 'jobs'].includes(view));
+const isAllowed = (view) => !isNarrow() || view === 'sources' || Boolean(session.instances && ['instances', 'objects', 'jobs'].includes(view));
 
 function show(quietly) {
 	if (!connected) return;
@@ -37,7 +45,7 @@ function show(quietly) {
 	$('nav').hidden = !session.role || !isAllowed('jobs');
 	for (const a of $('nav').children) {
 		setCurrent(a, a.hash === `#/${view}`);
-		a.hidden = !isAllowed(a.hash.slice(2));
+		a.hidden = !isAllowed(a.hash.slice(2)) || Boolean(session.personal && a.hash === '#/nodes');
 	}
 	title();
 	scrollTo(0, quietly === true ? scroll : 0);

@@ -4,7 +4,7 @@ import { get, hasRole } from './api.js';
 import { poll } from './poll.js';
 import { button } from './dialog.js';
 import { createCluster, limitCluster, needsAdmin, removeCluster, scaleCluster } from './actions.js';
-import { memoryBar, phase } from './overview.js';
+import { clusterLink, memoryBar, phase } from './parts.js';
 import { refreshAll, allSources } from './live.js';
 
 export function clusters() {
@@ -27,7 +27,7 @@ export function clusters() {
 
 function row(c, members, usage, sources) {
 	return [
-		h('b', c.name), h('span', phase(c.status), c.status.reason && h('small.reason', c.status.reason)),
+		clusterLink(c.name), h('span', phase(c.status), c.status.reason && h('small.reason', c.status.reason)),
 		h('span.members', Array.from({ length: c.replicas }, (_, i) => h('i', { class: members[i] ? members[i].role : 'awaited', title: members[i] ? `${members[i].framedb_id}, ${members[i].role}, ${members[i].health}` : 'starts' })), `${c.status.ready_members} of ${c.replicas}`),
 		memoryBar(usage, c.max_memory), h('span.names', { title: sources.slice(0, 50).map((s) => s.source_id).join(', ') }, sources.slice(0, 20).map((s) => s.source_id).join(', ') || 'none'),
 		h('span.owner', c.status.owner ?? 'none', h('small', ` ${c.node_tag}`)),

@@ -1,6 +1,6 @@
 // Objects by folder.
 import { setCurrent, empty, h, head, icon, replaceIfChanged, table } from './dom.js';
-import { Failure, get, hasRole, isNarrow, path, retry, session } from './api.js';
+import { Failure, get, hasRole, instancesOfToken, isNarrow, path, retry, session } from './api.js';
 import { createBucket } from './actions.js';
 import { onQuery, query, setQuery } from './address.js';
 import { directoryOf, noteDirectory, shownFolder } from './directories.js';
@@ -8,6 +8,7 @@ import { button } from './dialog.js';
 import { poll, viewSignal } from './poll.js';
 import { folderGrid, looksLikePictures } from './folder.js';
 import { linkTable } from './links.js';
+import { instanceLink } from './parts.js';
 import { folderAddress as link, preview } from './preview.js';
 import { upload } from './upload.js';
 import { bytes, date, shell } from './format.js';
@@ -23,7 +24,7 @@ export function objects(id = '', ...folder) {
 	const picker = h('input', { type: 'file', multiple: true, hidden: true, onchange() { uploadFiles(picker.files); picker.value = ''; } });
 	const up = button('Upload', () => picker.click(), { sign: 'up', needs: 'writer', kind: 'main' });
 	const [body, queue] = [h('div', h('p.none', 'Reading the objects …')), h('div.queue')];
-	const [jobs, links] = [h('span'), h('div')];
+	const [details, jobs, links] = [h('span'), h('span'), h('div')];
 	let isLinked = false; // the folder lies in a link, so nothing can be stored in it
 	const layouts = h('fieldset.switch', { 'aria-label': 'Layout', onchange(e) { layout = e.target.value; setQuery({ open: undefined }, { replace: true }); list(); } },
 		['List', 'Grid'].map((value) => h('label', h('input', { type: 'radio', name: 'layout', value }), h('span', value))));
@@ -67,16 +68,16 @@ export function objects(id = '', ...folder) {
 		noteDirectory(id, directoryOf(id, known));
 		up.hidden = isLinked = known.some((l) => prefix.startsWith(l.folder));
 		replaceIfChanged(jobs, JSON.stringify(bodies ?? null), () => bodies && h('a', { href: `#/jobs/${path(bodies.set ?? id)}` }, `Jobs of ${bodies.set ?? id}`));
+		replaceIfChanged(details, id, () => instanceLink(id, `Details of ${id}`));
 		if (!listing) list();
 
 		const [bucket] = known.length ? await get(`v1/buckets/${path(id)}`, { signal }) : [];
 		replaceIfChanged(links, JSON.stringify(bucket?.links ?? []), () => linkTable(id, prefix, bucket?.links ?? []));
 	});
-	return [head('Objects', jobs, tools, button('Create a bucket', createBucket, { needs: 'admin' })), links, body];
+	return [head('Objects', details, jobs, tools, button('Create a bucket', createBucket, { needs: 'admin' })), links, body];
 }
 
-// A narrow token may not list the instances, so it gets those that it names.
-const statusOfToken = () => ({ clusters: [], storage: session.instances.filter((name) => !/[*?[]/.test(name)).map((name) => ({ framedb_id: name })) });
+const statusOfToken = () => ({ clusters: [], storage: instancesOfToken().map((name) => ({ framedb_id: name })) });
 
 // read fetches the next page of a folder and appends it.
 async function read(id, prefix, signal, before = { folders: [], objects: [], next: '' }) {

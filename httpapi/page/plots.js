@@ -4,13 +4,21 @@ import { rate, time } from './format.js';
 
 const windowMS = 15 * 60000; // milliseconds that are shown
 
-export function plots(points) {
-	if (!points.length) return h('section.plots.panel', { 'aria-label': 'Rates' }, h('p.wait', 'Rates show after ten seconds. They are measured while this page is open.'));
-	return h('section.plots.panel', { 'aria-label': 'Rates of the last minutes' },
-		plot('Frames written', 'a second', points, (p) => p.frames),
-		plot('Frames consumed', 'a second', points, (p) => p.acknowledged),
-		plot('Bytes written', 'MB a second', points, (p) => p.bytes / 1e6));
-}
+export const trafficPlots = (points) => plots('Traffic of the store', points, [
+	['Bytes written', 'MB a second', (p) => p.received_bytes / 1e6],
+	['Bytes read', 'MB a second', (p) => p.sent_bytes / 1e6],
+	['REST and S3 requests', 'a second', (p) => p.requests],
+]);
+
+export const framePlots = (points) => plots('Rates of frames', points, [
+	['Frames written', 'a second', (p) => p.frames],
+	['Frames consumed', 'a second', (p) => p.acknowledged],
+	['Bytes of frames', 'MB a second', (p) => p.bytes / 1e6],
+]);
+
+const plots = (label, points, charts) => h('section.plots.panel', { 'aria-label': label }, points.length
+	? charts.map(([title, unit, valueOf]) => plot(title, unit, points, valueOf))
+	: h('p.wait', 'Rates show after ten seconds. They are measured while this page is open.'));
 
 // The axis runs from 0 to a round number. A point covers the time since the previous sample, which may be long.
 function plot(title, unit, points, valueOf) {
@@ -20,7 +28,7 @@ function plot(title, unit, points, valueOf) {
 	const span = time((end - from) / 1000);
 	const steps = points.map((p) => ({ until: Date.parse(p.until), since: Math.max(from, Date.parse(p.until) - p.duration_ms), value: valueOf(p) })).filter((p) => p.until > from);
 	const peak = Math.max(...steps.map((p) => p.value));
-	const unitOf = 10 ** Math.floor(Math.log10(peak || 1));
+	const unitOf = 10 ** Math.floor(Math.log10(Math.max(peak, 1)));
 	const top = [1, 1.5, 2, 2.5, 3, 4, 5, 6, 8, 10].find((n) => n * unitOf >= peak * 1.02) * unitOf || 10 * unitOf;
 	const x = (t) => (((t - from) / (end - from)) * 900).toFixed(1);
 	const y = (v) => (40 - (v / top) * 40).toFixed(1);

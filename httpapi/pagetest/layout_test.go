@@ -90,7 +90,7 @@ func TestLayoutKeepsElementsInTheirContainers(t *testing.T) {
 		clicks        []string
 		ready         string
 	}{
-		{name: "overview", address: "#/", ready: "visible('.now svg.boxes').length === 2 && visible('.plot').length === 3"},
+		{name: "overview", address: "#/", ready: "visible('.now svg.boxes').length === 2 && visible('.plot').length === 6"},
 		{name: "sources", address: "#/sources", ready: "visible('.tile svg.boxes').length === 2 && visible('.lags li').length"},
 		{name: "upright", address: "#/sources/detector." + longSource, ready: "visible('.screen text').length && visible('.chain').length"},
 		{name: "recorded", address: "#/sources/classifier.gate", clicks: []string{"List the recorded ranges"},

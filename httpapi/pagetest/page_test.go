@@ -69,7 +69,7 @@ func TestPageViewsOpen(t *testing.T) {
 	b.waitForText("td .members", "1 of 1")
 	b.screenshot("clusters")
 	b.click("Overview")
-	b.waitUntil("the rates are drawn", "visible('.plot').length === 3")
+	b.waitUntil("the rates are drawn", "visible('.plot').length === 6")
 	b.screenshot("overview")
 }
 

@@ -33,11 +33,6 @@ func TestScreenshotsOfTheManual(t *testing.T) {
 	b.screenshot("groups")
 
 	setHeight(640)
-	b.click("Overview")
-	b.waitUntil("the instance is listed", "document.body.innerText.includes('archive')")
-	b.waitUntil("the rates are measured", "!document.body.innerText.includes('Rates show after')")
-	b.screenshot("overview")
-
 	b.visit(url + "#/sources/gate")
 	b.waitUntil("results are marked", "visible('.track .marks').length")
 	b.eval("Object.assign(document.querySelector('[name=span]'), { selectedIndex: 0 }).dispatchEvent(new Event('change'))")

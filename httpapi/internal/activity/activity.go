@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/traffic"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/frames/clusterpool"
 	"github.com/framedb/framedb/internal/frames/groupstore"
@@ -72,6 +73,7 @@ type Sample struct {
 	ends    []groupstore.GroupEnd
 	// Used and limit are the master's memory in bytes. A limit of 0 means unlimited.
 	Used, Limit int64
+	Traffic     traffic.Totals
 	// Err is why the query failed. The other fields then keep their previous values.
 	Err error
 }

@@ -9,11 +9,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/traffic"
 	"github.com/framedb/framedb/internal/frames/clusterpool"
 	"github.com/framedb/framedb/internal/frames/groupstore"
 	"github.com/framedb/framedb/raftstore/state"
@@ -42,9 +44,12 @@ func (cache *Cache) query(ctx context.Context, v *state.View, name wire.ClusterN
 	if err != nil {
 		return Sample{}, err
 	}
-	if next.Used, next.Limit, err = cache.Memory(ctx, v, name); err != nil {
+	info, err := rdb.Info(ctx).Result()
+	if err != nil {
 		return Sample{}, err
 	}
+	next.Used, next.Limit = infoNumber(info, "used_memory"), infoNumber(info, "maxmemory")
+	next.Traffic = trafficOf(name, info)
 	var quiet []wire.SourceID
 	for part := range slices.Chunk(v.MappingsTo(name), pipelined) {
 		silent, err := announced(ctx, rdb, part, next.Sources)
@@ -99,11 +104,25 @@ func (cache *Cache) Memory(ctx context.Context, v *state.View, name wire.Cluster
 	return infoNumber(info, "used_memory"), infoNumber(info, "maxmemory"), err
 }
 
-// infoNumber returns a numeric field of an INFO reply, or 0 if it is missing.
-func infoNumber(info, name string) int64 {
+// trafficOf reads a master's INFO reply. It leaves out replication, which Redis reports since version 7.
+func trafficOf(name wire.ClusterName, info string) traffic.Totals {
+	return traffic.Totals{
+		Cluster: name, Run: infoField(info, "run_id"), At: time.Now(),
+		Received: infoNumber(info, "total_net_input_bytes") - infoNumber(info, "total_net_repl_input_bytes"),
+		Sent:     infoNumber(info, "total_net_output_bytes") - infoNumber(info, "total_net_repl_output_bytes"),
+	}
+}
+
+// infoField returns a field of an INFO reply, or "" if it is missing.
+func infoField(info, name string) string {
 	_, rest, _ := strings.Cut(info, "\n"+name+":")
 	text, _, _ := strings.Cut(rest, "\r")
-	n, _ := strconv.ParseInt(text, 10, 64)
+	return text
+}
+
+// infoNumber returns a numeric field of an INFO reply, or 0 if it is missing.
+func infoNumber(info, name string) int64 {
+	n, _ := strconv.ParseInt(infoField(info, name), 10, 64)
 	return n
 }
 

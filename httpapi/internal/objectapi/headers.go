@@ -234,6 +234,8 @@ func objectHeaders(h http.Header, info *objects.Info) {
 	h["Content-Type"] = nil // disables content sniffing
 	if info.ContentType != "" {
 		h.Set("Content-Type", info.ContentType)
+	} else {
+		h.Set("Content-Disposition", "attachment") // or a browser would show a video as text
 	}
 	if encoding := info.User[wire.MetaContentEncoding]; encoding != "" {
 		h.Set("Content-Encoding", encoding)

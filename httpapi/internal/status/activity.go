@@ -10,6 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/activity"
+	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -45,6 +46,21 @@ func (s *Service) Activity(c *gin.Context) (web.Reply, error) {
 	// Do not use the request's context, because other callers share the result.
 	report.Storage = s.storage.Of(s.cfg.Stopping, s.cfg.Objects.Usage, s.cfg.Store.View().PersistentInstances())
 	return web.OK(report)
+}
+
+// ClusterUsage returns the memory and the lag of each member of a cluster.
+func (s *Service) ClusterUsage(c *gin.Context) (web.Reply, error) {
+	name, err := web.PathName[wire.ClusterName](c, "name")
+	if err != nil {
+		return web.Reply{}, err
+	}
+	v := s.cfg.Store.View()
+	if _, err := control.ClusterIn(v, name); err != nil {
+		return web.Reply{}, err
+	}
+
+	// Do not use the request's context, because other callers share the result.
+	return web.OK(s.members.Of(s.cfg.Stopping, name, v.InstancesOf(name)))
 }
 
 // newestReport is a row of GET /v1/newest: a mapping with the newest frame that its source

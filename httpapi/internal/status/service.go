@@ -13,6 +13,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/activity"
 	"github.com/framedb/framedb/httpapi/internal/control"
+	"github.com/framedb/framedb/httpapi/internal/traffic"
 	"github.com/framedb/framedb/httpapi/internal/web"
 )
 
@@ -51,6 +52,7 @@ type Config struct {
 	Objects    Usage
 	Control    *control.Service
 	Activity   *activity.Cache
+	Traffic    *traffic.Meter
 	// Others sends requests to other agents.
 	Others   *http.Client
 	Stopping context.Context
@@ -61,11 +63,12 @@ type Service struct {
 	cfg     Config
 	rates   activity.Rates
 	storage activity.StorageUses
+	members activity.Members
 }
 
 // New returns a Service; it starts nothing.
 func New(cfg Config) *Service {
-	return &Service{cfg: cfg}
+	return &Service{cfg: cfg, members: activity.Members{Password: cfg.Password, Authority: cfg.Authority}}
 }
 
 // Usage estimates the bytes that a persistent instance uses.

@@ -69,6 +69,7 @@ type Meter struct {
 
 	requests, errors, received, sent *prometheus.CounterVec
 	seconds                          *prometheus.HistogramVec
+	ofStorage, ofOthers              sums
 
 	mu     sync.Mutex
 	series map[instance]map[call]*Series // guarded by mu
@@ -112,6 +113,10 @@ func (m *Meter) Series(id wire.FrameDBID, api API, operation Operation) *Series 
 		m.series[of] = map[call]*Series{}
 	}
 	s := m.newSeries(string(of.id), string(of.kind), string(api), string(operation))
+	s.sums = &m.ofOthers
+	if of.kind == wire.KindStorage {
+		s.sums = &m.ofStorage
+	}
 	m.series[of][by] = s
 	return s
 }

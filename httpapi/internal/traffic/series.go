@@ -13,12 +13,14 @@ type Series struct {
 	requests, clientErrors, serverErrors prometheus.Counter
 	received, sent                       prometheus.Counter
 	seconds                              prometheus.Observer
+	sums                                 *sums
 }
 
 // AddReceived counts bytes of an upload. Callers count each piece, so a long transfer has a steady rate.
 func (s *Series) AddReceived(bytes int) {
 	if s != nil {
 		s.received.Add(float64(bytes))
+		s.sums.received.Add(int64(bytes))
 	}
 }
 
@@ -26,6 +28,7 @@ func (s *Series) AddReceived(bytes int) {
 func (s *Series) AddSent(bytes int) {
 	if s != nil {
 		s.sent.Add(float64(bytes))
+		s.sums.sent.Add(int64(bytes))
 	}
 }
 
@@ -55,6 +58,7 @@ func (s *Series) Finish(outcome Outcome, status int, elapsed time.Duration) {
 	}
 
 	s.requests.Inc()
+	s.sums.requests.Add(1)
 	s.seconds.Observe(elapsed.Seconds())
 
 	switch {
