@@ -50,7 +50,7 @@ func TestInstanceMetricsCountRESTRequests(t *testing.T) {
 func TestInstanceMetricsNameOnlyExistingInstances(t *testing.T) {
 	a, _, _ := withTokens(t, tokenFile)
 	a.populate()
-	for _, id := range []string{"alpha", "stranger-1", "stranger-2", "stranger%FF"} {
+	for _, id := range []string{"alpha", "stranger-1", "stranger%00", "stranger%FF"} {
 		a.get("/v1/framedbs/"+id+"/objects/a").want(t, 401)
 	}
 	a.wantMetrics(

@@ -45,6 +45,11 @@ type instance struct {
 // the master serves the requests for all members. Unknown IDs share one label, so callers cannot add series.
 // The result shares no memory with id, which may be part of a long request line.
 func instanceOf(v *state.View, id wire.FrameDBID) instance {
+	unknown := instance{"(unknown)", "unknown"}
+	if id.Validate() != nil {
+		return unknown // the store's indexes take only valid names
+	}
+
 	if p, found := v.Persistent(id); found {
 		return instance{p.ID, wire.KindStorage}
 	}
@@ -54,7 +59,7 @@ func instanceOf(v *state.View, id wire.FrameDBID) instance {
 	if member, found := v.Instance(id); found {
 		return instance{wire.FrameDBID(member.Cluster), wire.KindMemory}
 	}
-	return instance{"(unknown)", "unknown"}
+	return unknown
 }
 
 // call has the other labels of a Series.
