@@ -59,7 +59,7 @@ func (c Config) internal() sqlstore.Config {
 //
 // Errors: ErrInvalidArgument.
 func Connector(dsn string) (driver.Connector, error) {
-	return sqlstore.Connector(dsn)
+	return sqlstore.TextConnector(dsn)
 }
 
 // Open connects, makes the tables that are missing, and reads the server's limits.

@@ -67,17 +67,28 @@ const (
 // and timeouts where the DSN has none.
 //
 // Errors: ErrInvalidArgument. The message omits the DSN, which contains a password.
-func Connector(dsn string) (driver.Connector, error) {
+func Connector(dsn string) (driver.Connector, error) { return parseConnector(dsn, sendsBytes) }
+
+// TextConnector is like Connector, for sessions that may also run a program's own SQL. Their
+// parameters stay text, which makes large puts into MariaDB slower.
+func TextConnector(dsn string) (driver.Connector, error) { return parseConnector(dsn, "") }
+
+// sendsBytes continues a SET statement. The driver declares each parameter as text, and MariaDB would
+// decode each byte of an object as UTF-8. A key still compares by its column's collation.
+// MySQL and TiDB ignore the comment.
+const sendsBytes = " /*M! , character_set_client = binary */"
+
+func parseConnector(dsn, moreSettings string) (driver.Connector, error) {
 	cfg, err := mysql.ParseDSN(dsn)
 	if err != nil {
 		return nil, errNoDSN
 	}
-	return connectorOf(cfg)
+	return connectorOf(cfg, moreSettings)
 }
 
 var errNoDSN = wire.Errorf(wire.CodeInvalidArgument, "the DSN is not user:password@tcp(host:port)/database")
 
-func connectorOf(cfg *mysql.Config) (driver.Connector, error) {
+func connectorOf(cfg *mysql.Config, moreSettings string) (driver.Connector, error) {
 	if cfg.DBName == "" {
 		return nil, errNoDSN
 	}
@@ -100,7 +111,7 @@ func connectorOf(cfg *mysql.Config) (driver.Connector, error) {
 	cfg.Params["time_zone"] = "'+00:00'"
 	cfg.Params["sql_mode"] = "'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION'"
 	cfg.Params["innodb_lock_wait_timeout"] = lockWait
-	cfg.Params["autocommit"] = "1"
+	cfg.Params["autocommit"] = "1" + moreSettings
 	c, err := mysql.NewConnector(cfg)
 	if err != nil {
 		return nil, errNoDSN

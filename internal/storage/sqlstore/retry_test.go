@@ -77,7 +77,7 @@ func TestLoginLimitIsNotShortenedByTheDialTimeout(t *testing.T) {
 				silent, _ := net.Pipe()
 				return silent, nil
 			}
-			connector, err := connectorOf(cfg)
+			connector, err := connectorOf(cfg, sendsBytes)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -31,6 +31,7 @@ func testBadKeys(t *testing.T, e *env) {
 		wantCode(t, fmt.Sprintf("delete %.20q", key), e.Store.Delete(e.ctx, key, objects.Condition{}), wire.CodeInvalidArgument)
 	}
 	good := []objects.Key{long[:255], "a//b", "/a", "a/", "%2e%2e/%00", "ünïcödé ∂ 日本", "a b", "...", "A", "a", "a'\"`;--", "ß", "ss"}
+	good = append(good, "ä", "Ä", "a\u0308", " a", "a  b", "a\u00a0b", "🎥", "📷")
 	for i, key := range good {
 		e.put(t, key, fmt.Append(nil, i), objects.PutOptions{})
 	}
