@@ -90,7 +90,7 @@ func TestChangeIsAppliedOnceAfterLostReply(t *testing.T) {
 	s := redistest.Start(t)
 	store, proxy := proxiedStore(t, s)
 	direct := s.Client()
-	for _, n := range []int64{10, 9 << 20} {
+	for _, n := range []int64{10, 100 << 10, 9 << 20} {
 		data := random(n)
 		for _, word := range []string{"evalsha", "multi"} {
 			proxy.LoseReplies(word, 1)

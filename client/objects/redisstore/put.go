@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/redis/go-redis/v9"
 	"github.com/zeebo/xxh3"
 
 	"github.com/framedb/framedb/client/objects"
@@ -48,11 +47,12 @@ type upload struct {
 	opts    objects.PutOptions
 	version string
 
-	buf    *buffers.Buffer
-	sums   []byte // concatenated checksums of the blocks read
-	slices []byte // and of their slices
-	stored int64  // bytes in parts
-	parts  []string
+	buf     *buffers.Buffer
+	sums    []byte // concatenated checksums of the blocks read
+	slices  []byte // and of their slices
+	stored  int64  // bytes in parts
+	parts   []string
+	witness witness // of the last part
 }
 
 func (u *upload) run(ctx context.Context) (objects.Info, error) {
@@ -121,38 +121,6 @@ func appendSliceSums(sums, data []byte) []byte {
 	return sums
 }
 
-// store appends a block to the last part or starts a new part. If the part is shorter than
-// expected, Redis has lost data. If it is longer by exactly this block, an earlier attempt
-// has already written the block.
-func (u *upload) store(ctx context.Context, block []byte) error {
-	if len(block) == 0 {
-		return nil
-	}
-	off := u.stored % u.b.cfg.PartSize
-	if off == 0 {
-		u.parts = append(u.parts, partKey(u.version, len(u.parts)))
-	}
-	last := u.parts[len(u.parts)-1]
-	var length *redis.IntCmd
-	err := u.b.read(ctx, func(ctx context.Context, rdb *redis.Client) error {
-		return transaction(ctx, rdb, func(p redis.Pipeliner) {
-			length = p.StrLen(ctx, last)
-			p.Do(ctx, "SETRANGE", last, off, block)
-			for _, part := range u.parts {
-				p.PExpire(ctx, part, u.b.cfg.UploadTTL)
-			}
-		})
-	})
-	if err != nil {
-		return err
-	}
-	if stored := length.Val(); stored != off && stored != off+int64(len(block)) {
-		return u.expiredError()
-	}
-	u.stored += int64(len(block))
-	return nil
-}
-
 func (u *upload) expiredError() error {
 	return wire.Errorf(wire.CodeConflict, "Redis dropped the upload of %q: it was idle for too long, or there was a failover", u.key)
 }
@@ -177,11 +145,8 @@ func (u *upload) commit(ctx context.Context, block []byte) (objects.Info, error)
 		args := []any{u.version, info.Size, info.Sum.String(), u.sums, info.ContentType, encodeUser(info.User),
 			int64((u.opts.TTL + time.Millisecond - 1) / time.Millisecond), cond, known,
 			u.b.cfg.ReadGrace.Milliseconds(), u.b.cfg.PartSize, doneTTL.Milliseconds(),
-			string(u.key), u.slices, BlockSize / sliceSize * sliceSum, u.fixedExpiry()}
-		if len(u.parts) == 0 {
-			args = append(args, block)
-		}
-		answer, err = u.b.apply(ctx, change{op: "put", script: putScript, keys: keys, args: args, wait: wait})
+			string(u.key), u.slices, BlockSize / sliceSize * sliceSum, u.fixedExpiry(), probeOf(block)}
+		answer, err = u.b.apply(ctx, change{op: "put", script: putScript, keys: keys, args: args, value: block, wait: wait})
 		return answer, err
 	})
 	if err != nil {

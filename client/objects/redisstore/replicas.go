@@ -18,20 +18,11 @@ func waitingOf(master Master) Master {
 	return master
 }
 
-// change is a call of putScript or deleteScript.
-type change struct {
-	op     string
-	script *redis.Script
-	keys   []string
-	args   []any
-	wait   replicawait.Wait
-}
-
 // apply commits a change, waits for its replicas, and returns the script's answer.
 func (b *Backend) apply(ctx context.Context, c change) (answer []string, err error) {
 	if c.wait.Replicas == 0 {
 		err = b.once(ctx, b.cfg.Master, c.op, func(ctx context.Context, rdb *redis.Client) (err error) {
-			answer, err = c.script.Run(ctx, rdb, c.keys, c.args...).StringSlice()
+			answer, err = c.run(ctx, rdb)
 			return err
 		})
 		return answer, err
@@ -42,7 +33,7 @@ func (b *Backend) apply(ctx context.Context, c change) (answer []string, err err
 		conn := rdb.Conn()
 		defer conn.Close()
 
-		answer, err = c.script.Run(ctx, conn, c.keys, c.args...).StringSlice()
+		answer, err = c.run(ctx, conn)
 		if err == nil && needsReplicas(answer) {
 			confirmed, err = awaitReplicas(ctx, conn, c.wait)
 		}

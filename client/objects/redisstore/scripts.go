@@ -1,6 +1,11 @@
 package redisstore
 
-import "github.com/redis/go-redis/v9"
+import (
+	"crypto/sha1"
+	"fmt"
+
+	"github.com/redis/go-redis/v9"
+)
 
 // sharedScript holds the functions that the scripts share. A value counts as unchanged if its
 // size and probe match the metadata. The probe is the SHA-1 of a value up to 1 KiB, or
@@ -68,13 +73,28 @@ local function now()
 end
 `
 
+// probeOf saves putScript the sixteen calls of its function probe. It returns "" if that needs only one.
+func probeOf(value []byte) string {
+	const samples, sampleSize = 16, 64
+	if len(value) <= samples*sampleSize {
+		return ""
+	}
+
+	digest := sha1.New()
+	for i := range samples {
+		off := i * (len(value) - sampleSize) / (samples - 1)
+		digest.Write(value[off:][:sampleSize])
+	}
+	return fmt.Sprintf("%x", digest.Sum(nil))
+}
+
 // putScript makes an object visible.
 //
 // KEYS: the value, its metadata, the index, the commit's result, the uploaded parts. ARGV:
 // version, size, checksum, block checksums, content type, user metadata, TTL in ms,
 // condition, known (see refuses in common), ReadGrace in ms, part size, doneTTL in ms, the
 // object's key, slice checksums, their bytes per block, an expiry time in ms that replaces the
-// TTL or 0, and the bytes if there are no parts.
+// TTL or 0, the probe if the caller knows it, and the bytes if there are no parts.
 // It returns {"done", created, modified, expires} on success, and {reason, …} otherwise.
 var putScript = redis.NewScript(sharedScript + `
 local done = redis.call('GET', KEYS[4])
@@ -100,13 +120,13 @@ local answer = {'done', created, string.format('%.0f', at), expires}
 redis.call('SET', KEYS[4], cjson.encode(answer), 'PX', ARGV[12])
 retire(KEYS[1], state, h, ARGV[10])
 if parts == 0 then
-  redis.call('SET', KEYS[1], ARGV[17])
+  redis.call('SET', KEYS[1], ARGV[18])
 else
   redis.call('UNLINK', KEYS[1])
   if parts == 1 then redis.call('RENAME', KEYS[5], KEYS[1]) end
 end
 local chunks, prb = tostring(parts), ''
-if parts <= 1 then chunks, prb = '0', probe(KEYS[1], size) end
+if parts <= 1 then chunks, prb = '0', ARGV[17] ~= '' and ARGV[17] or probe(KEYS[1], size) end
 redis.call('DEL', KEYS[2])
 redis.call('HSET', KEYS[2], 'version', ARGV[1], 'size', ARGV[2], 'sum', ARGV[3], 'sums', ARGV[4], 'parts', chunks, 'part', ARGV[11],
   'probe', prb, 'type', ARGV[5], 'user', ARGV[6], 'created', created, 'modified', answer[3], 'expires', expires)

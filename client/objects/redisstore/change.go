@@ -1,0 +1,52 @@
+package redisstore
+
+import (
+	"context"
+	"slices"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/framedb/framedb/internal/replication/replicawait"
+)
+
+// maxInScript is the size of the largest value that passes through Lua, which hashes each byte and
+// copies it twice.
+const maxInScript = 16 << 10
+
+// stagingKey holds a larger value. It exists only within a transaction, so all puts share it.
+const stagingKey = reserved + "staging"
+
+// change is a call of putScript or deleteScript.
+type change struct {
+	op     string
+	script *redis.Script
+	keys   []string
+	args   []any
+	value  []byte // the bytes of a put without parts
+	wait   replicawait.Wait
+}
+
+// run makes one attempt, and returns the script's answer.
+func (c change) run(ctx context.Context, to redis.Cmdable) ([]string, error) {
+	if len(c.value) > maxInScript {
+		// After a refusal, the script alone can still recognize a repeated commit or a failed condition.
+		answer, err := c.runStaged(ctx, to)
+		if !redis.IsExecAbortError(err) && !redis.HasErrorPrefix(err, "NOSCRIPT") {
+			return answer, err
+		}
+	}
+	return c.script.Run(ctx, to, c.keys, append(slices.Clip(c.args), c.value)...).StringSlice()
+}
+
+// runStaged gives the script the value as its only part. Redis then keeps the buffer that it has read into.
+func (c change) runStaged(ctx context.Context, to redis.Cmdable) ([]string, error) {
+	p := to.TxPipeline()
+	p.Set(ctx, stagingKey, c.value, 0)
+	answer := c.script.EvalSha(ctx, p, append(slices.Clip(c.keys), stagingKey), c.args...)
+	p.Del(ctx, stagingKey) // unless the script has renamed it
+
+	if _, err := p.Exec(ctx); err != nil {
+		return nil, err
+	}
+	return answer.StringSlice()
+}

@@ -1,0 +1,112 @@
+package redisstore_test
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/objects/redisstore"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/redistest"
+)
+
+func TestStagedPutLeavesNothingBehind(t *testing.T) {
+	t.Parallel()
+	ctx, rdb := t.Context(), redistest.Start(t).Client()
+	store, data := storeAt(t, rdb, redisstore.Config{}), random(100<<10)
+
+	mustPut(t, store, "o", data[1:], objects.PutOptions{}) // loads the script
+	mustPut(t, store, "o", data, objects.PutOptions{})
+	if stats := rdb.Info(ctx, "commandstats").Val(); !strings.Contains(stats, "cmdstat_rename:calls=1,") {
+		t.Errorf("got %s, want one value that has not passed through Lua", stats)
+	}
+
+	for _, c := range []struct {
+		maxMemory string
+		ifAbsent  bool
+		want      error
+	}{{"0", true, wire.ErrPrecondition}, {"1", true, wire.ErrPrecondition}, {"1", false, wire.ErrOverloaded}} {
+		rdb.ConfigSet(ctx, "maxmemory", c.maxMemory)
+		_, err := store.Put(ctx, "o", bytes.NewReader(data[2:]), objects.PutOptions{Condition: objects.Condition{IfAbsent: c.ifAbsent}})
+		if !errors.Is(err, c.want) {
+			t.Errorf("%+v: got %v", c, err)
+		}
+
+		keys := slices.DeleteFunc(rdb.Keys(ctx, "*").Val(), func(key string) bool { return strings.HasPrefix(key, "framedb:done:") })
+		if len(keys) != 3 || rdb.Get(ctx, "o").Val() != string(data) || rdb.TTL(ctx, "o").Val() != -1 {
+			t.Errorf("%+v: got the keys %q, want the object as it was, its metadata and the index", c, keys)
+		}
+	}
+}
+
+// A failover gives the upload a replica that lacks the latest block.
+func TestUploadNoticesEachLostBlock(t *testing.T) {
+	t.Parallel()
+	const blocks = 3
+	ctx, rdb := t.Context(), redistest.Start(t).Client()
+	size := int64(blocks*redisstore.BlockSize - 5)
+	data := slices.Clone(random(size))
+	clear(data[2*redisstore.BlockSize-100:][:100])
+
+	for _, announced := range []*int64{nil, &size} {
+		for lost := 1; lost <= blocks; lost++ {
+			calls := 0
+			store := objects.New(redisstore.New(redisstore.Config{Master: masterFunc(func() *redis.Client {
+				calls++
+				for _, part := range rdb.Keys(ctx, "framedb:part:*").Val() {
+					switch calls {
+					case lost:
+						rdb.Copy(ctx, part, "replica", 0, true)
+					case lost + 1:
+						rdb.Del(ctx, part)
+						rdb.Rename(ctx, "replica", part) // the first block has no earlier state
+					}
+				}
+				return rdb
+			})}))
+
+			_, err := store.Put(ctx, "o", bytes.NewReader(data), objects.PutOptions{Size: announced})
+			if keys := rdb.Keys(ctx, "*").Val(); !errors.Is(err, wire.ErrConflict) || len(keys) > 0 {
+				t.Errorf("block %d, with a size %v: got %v and the keys %q, want ErrConflict and none", lost, announced != nil, err, keys)
+			}
+		}
+	}
+}
+
+func TestUploadOfAKnownSizeAllocatesItsPartOnce(t *testing.T) {
+	t.Parallel()
+	ctx, rdb := t.Context(), redistest.Start(t).Client()
+	size := int64(2*redisstore.BlockSize + 1)
+	data := make([]byte, size)
+	data[size-2] = 0xff
+
+	afterFirstBlock := readerFunc(func() {
+		if got := rdb.StrLen(ctx, rdb.RandomKey(ctx).Val()).Val(); got != size-1 {
+			t.Errorf("got a part of %d bytes, want %d", got, size-1)
+		}
+	})
+	body := io.MultiReader(bytes.NewReader(data[:redisstore.BlockSize]), afterFirstBlock, bytes.NewReader(data[redisstore.BlockSize:]))
+
+	_, err := storeAt(t, rdb, redisstore.Config{}).Put(ctx, "o", body, objects.PutOptions{Size: &size})
+	if err != nil || rdb.Get(ctx, "o").Val() != string(data) {
+		t.Errorf("got %v or other bytes, want the object", err)
+	}
+}
+
+func TestProbeOfAPutIsTheOneThatRedisComputes(t *testing.T) {
+	t.Parallel()
+	store := storeAt(t, redistest.Start(t).Client(), redisstore.Config{})
+
+	for _, size := range []int64{0, 1024, 1025, 1038, 16<<10 + 1, 100_003, redisstore.BlockSize - 1} {
+		mustPut(t, store, "o", random(size), objects.PutOptions{})
+		if info, err := store.Stat(t.Context(), "o"); err != nil || info.Foreign {
+			t.Errorf("%d bytes: got %+v and %v, want an unchanged object", size, info, err)
+		}
+	}
+}
