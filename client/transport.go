@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/buffers"
 )
 
 // Transport returns a transport for routes that stream, such as those of objects. It ignores a
@@ -17,13 +18,16 @@ import (
 // It repeats a request at another agent, or at the same one after a restart, for up to
 // Config.RetryFor. It does so only if no byte of the body was read, and the request cannot have
 // changed anything. Only the request's context bounds a transfer.
-func (c *Client) Transport() http.RoundTripper { return agentTransport{c} }
+func (c *Client) Transport() http.RoundTripper { return agentTransport{c, new(buffers.Pool)} }
 
-type agentTransport struct{ client *Client }
+type agentTransport struct {
+	client *Client
+	bufs   *buffers.Pool
+}
 
 func (t agentTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	c, ctx := t.client, req.Context()
-	body := newUpload(req)
+	body := newUpload(req, t.bufs)
 	defer body.release()
 
 	pauses := newBackoff(c.cfg.RetryFor, maxPause)
@@ -142,15 +146,16 @@ func (b guardedBody) Close() error {
 // upload lends a request's body to one attempt after another, until one begins to read it.
 type upload struct {
 	body io.ReadCloser
+	bufs *buffers.Pool
 	loan atomic.Pointer[bodyLoan] // the newest one
 }
 
 // newUpload returns nil for a request without a body.
-func newUpload(req *http.Request) *upload {
+func newUpload(req *http.Request, bufs *buffers.Pool) *upload {
 	if req.Body == nil || req.Body == http.NoBody {
 		return nil
 	}
-	return &upload{body: req.Body}
+	return &upload{body: req.Body, bufs: bufs}
 }
 
 var errBodyBegun = errors.New("the upload has begun, and cannot be repeated")
@@ -169,7 +174,7 @@ func (u *upload) lend(req *http.Request, moved *flow) {
 }
 
 func (u *upload) newLoan(moved *flow) *bodyLoan {
-	loan := &bodyLoan{body: u.body, moved: moved}
+	loan := &bodyLoan{body: u.body, bufs: u.bufs, moved: moved}
 	u.loan.Store(loan)
 	return loan
 }
@@ -197,6 +202,7 @@ const (
 // bodyLoan is the body of one attempt. net/http reads it in a goroutine that may outlive the attempt.
 type bodyLoan struct {
 	body  io.ReadCloser
+	bufs  *buffers.Pool
 	moved *flow
 	state atomic.Int32
 }
@@ -214,6 +220,18 @@ func (l *bodyLoan) Read(p []byte) (int, error) {
 	n, err := l.body.Read(p)
 	l.moved.noteSent(n)
 	return n, err
+}
+
+// uploadChunk is larger than the 32 KiB of net/http, which takes three writes for each chunk.
+const uploadChunk = 256 << 10
+
+// WriteTo sends a body of unknown length.
+func (l *bodyLoan) WriteTo(w io.Writer) (int64, error) {
+	buf := l.bufs.Get(uploadChunk)
+	defer l.bufs.Put(buf)
+
+	// The wrappers hide this method and any ReadFrom, which would ignore the buffer.
+	return io.CopyBuffer(struct{ io.Writer }{w}, struct{ io.Reader }{l}, buf.Bytes[:uploadChunk])
 }
 
 func (l *bodyLoan) Close() error {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/buffers"
 )
 
 // pieceSize is how much is read at once, in bytes.
@@ -54,13 +55,48 @@ func askForStoredBytes(req *http.Request) {
 	req.Header.Set(wire.HeaderLinked, "true")
 }
 
-// OpenRange fetches the metadata. The bytes are requested on the first read.
-func (b *Backend) OpenRange(ctx context.Context, key objects.Key, _ objects.Range) (objects.Object, error) {
+// OpenRange gets the metadata and a range of a known length with one request. For any other range
+// it fetches the metadata, and the first read requests the bytes.
+func (b *Backend) OpenRange(ctx context.Context, key objects.Key, r objects.Range) (objects.Object, error) {
+	if end := r.Offset + r.Length; r.Offset >= 0 && end > r.Offset {
+		// As with the other backends, Store reports a wrong range, and the first read reports damage.
+		o, err := b.beginRange(ctx, key, r.Offset, end)
+		if !errors.Is(err, wire.ErrRange) && !errors.Is(err, wire.ErrCorrupt) {
+			return o, err
+		}
+	}
+
 	info, err := b.Stat(ctx, key)
 	if err != nil {
 		return nil, err
 	}
 	return &object{b: b, info: info, end: info.Size}, nil
+}
+
+// beginRange returns ErrRange unless the answer is a range.
+func (b *Backend) beginRange(ctx context.Context, key objects.Key, off, end int64) (objects.Object, error) {
+	res, err := b.do(ctx, http.MethodGet, key, func(req *http.Request) {
+		askForStoredBytes(req)
+		askForRange(req, off, end)
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	var first, last int64
+	info, err := infoOf(key, res)
+	if err == nil {
+		_, err = fmt.Sscanf(res.Header.Get("Content-Range"), "bytes %d-%d/%d", &first, &last, &info.Size)
+	}
+	if err != nil || last-first+1 != res.ContentLength {
+		res.Body.Close()
+		return nil, wire.ErrRange
+	}
+	return &object{b: b, info: info, off: first, end: last + 1, body: res.Body}, nil
+}
+
+func askForRange(req *http.Request, off, end int64) {
+	req.Header.Set("Range", fmt.Sprintf("bytes=%d-%d", off, end-1))
 }
 
 // object is an open object that is downloaded in one request. If the download is
@@ -71,7 +107,7 @@ type object struct {
 	off  int64 // next byte
 	end  int64
 	body io.ReadCloser // nil unless a download is in progress
-	buf  []byte
+	buf  *buffers.Buffer
 	idle int // consecutive reads without data
 
 	damage error // what each read returns, if it is not nil
@@ -96,7 +132,7 @@ func (o *object) Next(ctx context.Context) ([]byte, error) {
 		return nil, o.damage
 	}
 	if o.buf == nil {
-		o.buf = make([]byte, min(pieceSize, o.info.Size))
+		o.buf = o.b.bufs.Get(int(min(pieceSize, o.info.Size)))
 	}
 	for o.off < o.end {
 		if o.body == nil {
@@ -104,14 +140,14 @@ func (o *object) Next(ctx context.Context) ([]byte, error) {
 				return nil, err
 			}
 		}
-		n, err := o.body.Read(o.buf[:min(pieceSize, o.end-o.off)])
+		n, err := o.body.Read(o.buf.Bytes[:min(pieceSize, o.end-o.off)])
 		o.off += int64(n)
 		if err != nil {
 			o.closeBody()
 		}
 		if n > 0 {
 			o.idle = 0
-			return o.buf[:n], nil
+			return o.buf.Bytes[:n], nil
 		}
 		if o.idle++; o.idle >= maxIdle {
 			return nil, broken(ctx, fmt.Errorf("%d bytes are missing: %w", o.end-o.off, err))
@@ -126,7 +162,7 @@ func (o *object) requestRest(ctx context.Context) error {
 		req.Header.Set("If-Match", o.info.Sum.ETag())
 		askForStoredBytes(req)
 		if o.off > 0 || o.end < o.info.Size {
-			req.Header.Set("Range", fmt.Sprintf("bytes=%d-%d", o.off, o.end-1))
+			askForRange(req, o.off, o.end)
 		}
 	})
 	switch {
@@ -152,5 +188,7 @@ func (o *object) Close() error {
 		o.closeBody()
 	}
 	o.off = o.end
+	o.b.bufs.Put(o.buf)
+	o.buf = nil
 	return nil
 }

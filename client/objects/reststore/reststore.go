@@ -15,6 +15,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/buffers"
 	"github.com/framedb/framedb/internal/replication/replicawait"
 	"github.com/framedb/framedb/internal/storage/listing"
 )
@@ -38,6 +39,7 @@ type Backend struct {
 	http *http.Client
 	base string // URL of the instance's objects, without a trailing slash
 	id   wire.FrameDBID
+	bufs *buffers.Pool
 }
 
 var (
@@ -47,7 +49,7 @@ var (
 
 // New makes the backend; it does not dial.
 func New(cfg Config) *Backend {
-	return &Backend{http: cfg.HTTP, base: cfg.Base + "/v1/framedbs/" + url.PathEscape(string(cfg.ID)) + "/objects", id: cfg.ID}
+	return &Backend{bufs: new(buffers.Pool), http: cfg.HTTP, base: cfg.Base + "/v1/framedbs/" + url.PathEscape(string(cfg.ID)) + "/objects", id: cfg.ID}
 }
 
 // maxFailure limits the bytes read from an error response.
