@@ -13,6 +13,7 @@ import pytest
 from agents import eventually
 
 import framedb
+from framedb._frames.data import Data
 from framedb_api.aios_logger import AIOSLogger
 from framedb_api.env import Env
 from framedb_api.framedb import FrameDB
@@ -51,6 +52,17 @@ def test_keys_without_a_size_are_read_in_the_required_sizes(db: framedb.FrameDB,
     key = db.put(source, {"64x48": b"large", "32x24": b"small"})
     compat.set_required_sizes(["32x24", "64x48"])
     assert compat.get_frames_from(source, [key, f"{key}__64x48"]) == (True, [b"small", b"large", b"large"])
+
+
+def test_shared_memory_serves_only_sources_of_large_frames(db, compat, source, monkeypatch) -> None:
+    asked = []
+    read_shared = Data._read_shared
+    monkeypatch.setattr(Data, "_read_shared", lambda *arguments: asked.append(size) or read_shared(*arguments))
+
+    for size in (100 << 10, 100 << 10, 1 << 20, 2 << 20):
+        key = db.put(source, {"64x48": b"x" * size})
+        assert compat.get_frames_from(source, [f"{key}__64x48"]) == (True, [b"x" * size])
+    assert asked == [2 << 20]
 
 
 def test_failures_are_returned_and_logged(compat: FrameDB, source: str, caplog: pytest.LogCaptureFixture) -> None:

@@ -187,3 +187,38 @@ def test_upload_handles_changing_file(objects: framedb.Objects, tmp_path: Path) 
         with pytest.raises(framedb.InvalidArgumentError, match="give bytes"):
             objects.put("changing", content)
     assert objects.get("changing") == LARGE + b"end"
+
+
+def test_get_resumes(agent: Agent, objects: framedb.Objects, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Client, "_discover", lambda *_: None)
+    content = random.Random(2).randbytes(3 << 20)
+    objects.put("cut-get", content)
+
+    with Relay(agent.tcp, cut_after=2 << 20) as relay:
+        threading.Thread(target=relay.serve_forever, daemon=True).start()
+        with framedb.connect(f"127.0.0.1:{relay.server_address[1]}") as db:
+            assert db.objects("alpha").get("cut-get") == content
+        relay.shutdown()
+    assert relay.cuts == 1
+
+
+def test_put_reuses_only_an_open_connection(agent: Agent, monkeypatch: pytest.MonkeyPatch) -> None:
+    used: list[socket.socket] = []
+    request = http.client.HTTPConnection.request
+
+    def record(connection, method, target, **arguments):
+        if target.endswith("/reused"):
+            used.append(connection.sock)
+        request(connection, method, target, **arguments)
+
+    monkeypatch.setattr(http.client.HTTPConnection, "request", record)
+    monkeypatch.setattr(Client, "_discover", lambda *_: None)
+    with framedb.connect(agent.tcp) as db:
+        objects = db.objects("alpha")
+        objects.put("reused", b"1")
+        objects.put("reused", b"2")
+        used[-1].shutdown(socket.SHUT_RDWR)
+        objects.put("reused", b"3")
+        objects.put("reused", iter([b"cannot be repeated"]))
+
+    assert [used.index(connection) for connection in used] == [0, 0, 2, 3]

@@ -40,6 +40,7 @@ _ROUTE_TTL = 1.0  # seconds for which routes are cached
 _ROUTE_TIMEOUT = 0.5  # seconds after which the last known routes are used, if no agent answers
 _PREVIOUS_RETRY_FOR = 1.0  # seconds for which a read waits for a cluster that its source has left
 _MEMORY_RETRY_AFTER = 5.0  # the agent is not asked again after a failure
+_SHARED_FROM = 256 << 10  # a copy of a smaller value costs less from Redis than from shared memory
 _SIZES_REFRESH = 3600.0  # seconds after which a source's sizes are recorded again
 # The next three are as in the Go package internal/frames/framewrite.
 _SIZES_TTL = 7 * 24 * 3600
@@ -68,6 +69,7 @@ class Data:
         self._masters: dict[str, tuple[float, Master | None]] = {}
         self._memory: Memory | None = None
         self._memory_retry_at = 0.0
+        self._large_sources: set[str] = set()  # `get` has read a value of _SHARED_FROM bytes there
         self._sharer = Sharer()
         self._known_sizes: dict[tuple[str, str], dict[str, float]] = {}  # by cluster and source
         self._prefix = ""
@@ -470,15 +472,20 @@ class Data:
         return [found[0] if (found := relay.get(self._client, source, key, cluster)) else None for key in keys]
 
     def _get_directly(self, source: str, keys: list[str]) -> list[bytes | memoryview | None]:
-        shared = self._read_shared(source, lambda memory, master: memory.get(master, keys)) or {}
-        missing = [key for key in keys if key not in shared]
         route = self.route(source)
+        shared: dict[str, memoryview | None] = {}
+        if route.local or source in self._large_sources:
+            shared = self._read_shared(source, lambda memory, master: memory.get(master, keys)) or {}
+        missing = [key for key in keys if key not in shared]
         read = partial(_get_values, missing)
 
         values = {**shared, **dict(zip(missing, route.cluster.run(read) if missing else (), strict=True))}
         for key in keys:
             if values[key] is None and (found := self._read_local(source, key)):
                 values[key] = found[0]
+
+        if any(value and len(value) >= _SHARED_FROM for value in values.values()):
+            self._large_sources.add(source)
         return [values[key] for key in keys]
 
     def _read_shared(self, source: str, read: Callable[[Memory, Master], T]) -> T | None:

@@ -26,6 +26,7 @@ from .get_many import get_many
 from .object_file import ObjectFile
 
 _CHUNK_SIZE = 1 << 20
+_LARGEST_READ = 1 << 30
 _FILE_BUFFER = 64 << 10
 _ORIGINAL_HEADER = "X-Framedb-Original"  # the passed file is the user's own, which a link shows
 
@@ -129,7 +130,7 @@ class Objects:
             if start is not None and hasattr(content, "seek"):
                 content.seek(start)
             body = _chunks(content, size, progress)
-            response = agent.request("PUT", target, body, headers, self._client.settings.timeout, once=True)
+            response = agent.request("PUT", target, body, headers, self._client.settings.timeout, once=start is None)
             return ObjectInfo.of(confirmed(response, replicas).json())
 
         try:
@@ -140,7 +141,7 @@ class Objects:
 
     def get(self, key: str) -> bytes:
         """Return an object. Raises NotFoundError."""
-        return b"".join(self.stream(key))
+        return b"".join(self._stream(key, "", 0, None, piece=_LARGEST_READ))  # join does not copy a single piece
 
     def get_many(self, keys: Iterable[str]) -> builtins.list[bytes | Error]:
         """Return the objects of some keys, in that order. One request brings up to 1,000 of them.
@@ -257,7 +258,13 @@ class Objects:
                 return response
 
     def _stream(
-        self, key: str, etag: str, start: int, end: int | None, progress: Progress | None = None
+        self,
+        key: str,
+        etag: str,
+        start: int,
+        end: int | None,
+        progress: Progress | None = None,
+        piece: int = _CHUNK_SIZE,
     ) -> Generator[bytes, None, None]:
         offset, size = start, None
         while True:
@@ -269,7 +276,7 @@ class Objects:
             remaining = int(response.headers["Content-Length"])
             size = remaining if size is None else size
             try:
-                while remaining and (chunk := read_body(response, min(remaining, _CHUNK_SIZE))):
+                while remaining and (chunk := read_body(response, min(remaining, piece))):
                     offset, remaining = offset + len(chunk), remaining - len(chunk)
                     if progress:
                         progress(offset - start, size)
@@ -280,6 +287,7 @@ class Objects:
             finally:
                 agent.release(connection, response)
             self._client.mark_failed(agent)
+            piece = _CHUNK_SIZE  # a broken connection loses the piece in progress
 
     def _open(self, key: str, headers: Mapping[str, str], agent: Agent) -> tuple[Agent, Any, http.client.HTTPResponse]:
         return agent, *agent.open("GET", self._object_path(key), None, headers, self._client.settings.timeout)

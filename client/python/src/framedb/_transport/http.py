@@ -75,6 +75,16 @@ class _Connection(http.client.HTTPConnection):
         self.sock = dial(self._address, self._ca_file, self.timeout or _CONNECT_TIMEOUT)
 
 
+def _is_usable(idle: socket.socket) -> bool:
+    """Report whether an idle connection has had neither bytes nor its end."""
+    try:
+        idle.settimeout(0)
+        idle.recv(1)
+    except OSError as e:
+        return isinstance(e, (BlockingIOError, ssl.SSLWantReadError))
+    return False
+
+
 def _peek_file(s: socket.socket) -> io.FileIO | None:
     """Wait for a response, and return the file that its first byte carries. The byte stays for http.client."""
     descriptors = array.array("i")
@@ -223,6 +233,10 @@ class Agent:
         while True:
             with self._lock:
                 reused = self._idle.pop() if self._idle and not once else None
+            if reused and reused.sock and not _repeatable(body) and not _is_usable(reused.sock):
+                reused.close()
+                continue
+
             connection = reused or _Connection(self.address, self._settings.ca_file, timeout)
             connection.timeout = timeout
             sent = False
