@@ -1,7 +1,6 @@
 package process
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -125,7 +124,7 @@ func (a *storageApply) ensureServer(ctx context.Context) error {
 		return err
 	}
 	before, err := os.ReadFile(srv.conf())
-	same := err == nil && bytes.Equal(before, conf)
+	same := err == nil && servesAs(before, conf)
 	if !same {
 		if err := a.db.check(ctx, a.s, conf); err != nil {
 			return err

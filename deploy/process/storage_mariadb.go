@@ -63,11 +63,24 @@ var mariadbDefaults = []string{
 	"local_infile=OFF",
 }
 
+// usePageCache lets the kernel cache and read ahead, because the buffer pool is small. A bucket's
+// database goes without, since its check must read the disk.
+const usePageCache = "loose_innodb_flush_method=fsync\n"
+
+// servesAs reports whether a server that was started with one configuration needs no restart for
+// another. The page cache is not worth an outage, so it waits for the next start.
+func servesAs(started, wanted []byte) bool {
+	return bytes.Equal(started, wanted) || bytes.Equal(started, bytes.Replace(wanted, []byte(usePageCache), nil, 1))
+}
+
 func (m mariadb) config(s *storage, spec *wire.StorageSpec) ([]byte, error) {
 	var b bytes.Buffer
 	b.WriteString("# written by FrameDB before each start\n[mariadbd]\n")
 	for _, line := range mariadbDefaults {
 		fmt.Fprintln(&b, line)
+	}
+	if spec.Bodies == nil {
+		b.WriteString(usePageCache)
 	}
 	if err := writeVariables(&b, spec.Parameters.TiDB, mariadbReserved); err != nil {
 		return nil, err
