@@ -22,6 +22,7 @@ func measureData(b *bench) {
 			b.compareData(to, size)
 		}
 	}
+	b.compareInMemory(n)
 }
 
 func (b *bench) compareData(to *target, size int) {

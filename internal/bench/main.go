@@ -59,7 +59,8 @@ type bench struct {
 	slot, idle            time.Duration
 	json, small           bool
 
-	database int // process ID of the latest startDatabase
+	database int    // process ID of the latest startDatabase
+	series   uint64 // of the latest objectLoad
 	rows     []row
 	cleanups []func() error
 }

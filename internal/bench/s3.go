@@ -67,6 +67,7 @@ func measureS3(b *bench) {
 	c.checkSynced()
 	c.compareLarge()
 	c.compareSmall()
+	c.compareOnDisk()
 }
 
 // onDisk returns the systems that keep objects on disk.
@@ -104,7 +105,7 @@ func (c *s3Comparison) compareLarge() {
 	kinds := []largeKind{
 		{"5 MB", segmentSize, c.segments, (*s3System).put, 1.3, 1.3, single},
 		{sizeName(c.large), c.large, 1, (*s3System).put, 1.3, 1, single},
-		{sizeName(c.multipart) + " in parts", c.multipart, 1, (*s3System).putParts, 2, 0, inParts},
+		{sizeName(c.multipart) + " in parts", c.multipart, 1, (*s3System).putParts, 1.3, 0, inParts},
 	}
 	kinds = slices.DeleteFunc(kinds, func(k largeKind) bool { return c.skips("S3: put "+k.label) && c.skips("S3: get "+k.label) })
 	if len(kinds) == 0 {

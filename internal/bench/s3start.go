@@ -43,7 +43,9 @@ func (b *bench) startPersistent(name string, spec wire.StorageSpec) *s3System {
 	if len(database) == 0 {
 		check(fmt.Errorf("the %s has no process after %v", name, timeout))
 	}
-	return b.newS3System(name, addr, s3Bucket, a.dir, append([]int{a.Pid}, database...)...)
+	s := b.newS3System(name, addr, s3Bucket, a.dir, append([]int{a.Pid}, database...)...)
+	s.agent = a
+	return s
 }
 
 func (b *bench) startS3Cluster() *s3System {

@@ -28,6 +28,7 @@ type s3System struct {
 	bucket string
 	dir    string
 	pids   []int
+	agent  *agent // only for a bucket or an instance
 
 	calls  int
 	buffer []byte
