@@ -49,7 +49,7 @@ func openIngest(_ context.Context, a *agent) error {
 	a.ingest.intake = intake.New(intake.Config{
 		Node: a.node, Password: a.password, View: a.store.View, Sentinels: a.sentinels, Objects: a.objects.Store, Memory: a.frames, Logger: a.log,
 		FFmpeg: a.cfg.FFmpeg, HWAccel: a.cfg.FFmpegHWAccel, DirectRead: a.cfg.FFmpegDirectRead, Staleness: a.store.Isolation, Recorder: a.recorder, Consumers: &a.demand,
-		Holds: a.host.Holds,
+		Holds: a.host.Holds, Swapper: a.objects.Swapper,
 		Groups: func(to *frames.Cluster, source wire.SourceID) *frames.LaneGroups {
 			return groups.ForLane(a.store.View(), to, source)
 		},

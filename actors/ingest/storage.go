@@ -3,24 +3,34 @@ package ingest
 import (
 	"bytes"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/bodies"
 )
 
 // Storage stores frames in a persistent instance, one object per size, under the same key
 // as in Redis: P__n__<WxH>. There are no reference counts.
-type Storage struct{ store *objects.Store }
+type Storage struct {
+	store   *objects.Store
+	batches bodies.Swapper // may be nil
+}
 
 var _ Destination = (*Storage)(nil)
 
 // NewStorage returns a Destination that writes to s.
-func NewStorage(s *objects.Store) *Storage { return &Storage{s} }
+func NewStorage(s *objects.Store) *Storage { return &Storage{store: s} }
 
-// Store implements Destination. Each object is committed atomically, so the sizes of a
-// frame become visible one by one, in order. A frame that exists with the same bytes is a
+// NewBatchingStorage is like NewStorage, but commits consecutive small frames together.
+func NewBatchingStorage(s *objects.Store, batches bodies.Swapper) *Storage {
+	return &Storage{store: s, batches: batches}
+}
+
+// Store implements Destination. Each object is committed atomically, and none becomes
+// visible before an earlier one. A frame that exists with the same bytes is a
 // duplicate; a deleted frame is stored again.
 func (s *Storage) Store(ctx context.Context, batch frames.Lane, _ frames.PutOptions) ([]frames.Stored, error) {
 	return s.storeFrames(ctx, batch, true)
@@ -34,19 +44,87 @@ func (s *Storage) StoreAbsent(ctx context.Context, batch frames.Lane) ([]frames.
 
 func (s *Storage) storeFrames(ctx context.Context, batch frames.Lane, overwrite bool) ([]frames.Stored, error) {
 	stored := make([]frames.Stored, len(batch.Frames))
-	for i, f := range batch.Frames {
+	for done := 0; done < len(stored); {
+		rows, n := leadingSmallFrames(batch.Frames[done:])
+		group := batch.Frames[done:][:max(n, 1)]
+
+		isInserted, err := s.insertAll(ctx, rows)
+		switch {
+		case isInserted:
+			for i, f := range group {
+				stored[done+i] = frames.Stored{Frame: f.Frame}
+			}
+		case err == nil:
+			err = s.storeEach(ctx, group, stored[done:], overwrite)
+		}
+		if err != nil {
+			return stored, err
+		}
+		done += len(group)
+	}
+	return stored, nil
+}
+
+// A transaction takes no further frame once it has this many bytes or objects.
+const (
+	transactionBytes   = 2 << 20
+	transactionObjects = 256
+)
+
+// leadingSmallFrames returns the objects of the first n frames, which may share a transaction.
+func leadingSmallFrames(all []frames.LaneFrame) (rows []bodies.SmallSwap, n int) {
+	isLarge := func(p frames.Pair) bool { return len(p.Value) > bodies.MaxInline }
+	size := 0
+
+	for _, f := range all {
+		if size >= transactionBytes || len(rows) >= transactionObjects || slices.ContainsFunc(f.Pairs, isLarge) {
+			break
+		}
+
+		opts := bodies.SwapOptions{PutOptions: putOptions(&f)}
+		for _, p := range f.Pairs {
+			rows = append(rows, bodies.SmallSwap{Key: objects.Key(p.Key), Data: p.Value, SwapOptions: opts})
+			size += len(p.Value)
+		}
+		n++
+	}
+	return rows, n
+}
+
+// insertAll stores all objects if their keys are new. It returns only the errors of an outage. After
+// any other failure, single puts find the frame that has caused it.
+func (s *Storage) insertAll(ctx context.Context, rows []bodies.SmallSwap) (isInserted bool, _ error) {
+	if s.batches == nil || len(rows) < 2 {
+		return false, nil
+	}
+
+	err := s.batches.SwapAll(ctx, rows)
+	switch wire.CodeOf(err) {
+	case wire.CodeUnavailable, wire.CodeOutcomeUnknown, wire.CodeTimeout:
+		return false, err
+	}
+	return err == nil, nil
+}
+
+// storeEach commits each object alone, and writes the frames' results to stored.
+func (s *Storage) storeEach(ctx context.Context, group []frames.LaneFrame, stored []frames.Stored, overwrite bool) error {
+	for i, f := range group {
 		stored[i] = frames.Stored{Frame: f.Frame, Duplicate: true}
 		for _, p := range f.Pairs {
-			fresh, err := s.put(ctx, objects.Key(p.Key), p.Value, objects.PutOptions{TTL: f.TTL, User: userMetadata(&f)}, overwrite)
+			fresh, err := s.put(ctx, objects.Key(p.Key), p.Value, putOptions(&f), overwrite)
 			if err != nil {
-				return stored, err
+				return err
 			}
 			if fresh {
 				stored[i].Duplicate = false
 			}
 		}
 	}
-	return stored, nil
+	return nil
+}
+
+func putOptions(f *frames.LaneFrame) objects.PutOptions {
+	return objects.PutOptions{TTL: f.TTL, User: userMetadata(f)}
 }
 
 // userMetadata returns the time and the format that the producer gave, or nil.

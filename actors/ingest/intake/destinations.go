@@ -10,6 +10,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/clusterpool"
+	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -17,6 +18,7 @@ import (
 type destinations struct {
 	view    func() *state.View
 	objects func(wire.FrameDBID) *objects.Store
+	swapper func(wire.FrameDBID) bodies.Swapper // may be nil
 	groups  Groups
 	memory  *framecache.Server
 	changed chan struct{} // signals that a destination was added or removed
@@ -32,7 +34,7 @@ type destinations struct {
 
 func newDestinations(cfg Config) *destinations {
 	ds := &destinations{
-		view: cfg.View, objects: cfg.Objects, groups: cfg.Groups, memory: cfg.Memory, changed: make(chan struct{}, 1),
+		view: cfg.View, objects: cfg.Objects, swapper: cfg.Swapper, groups: cfg.Groups, memory: cfg.Memory, changed: make(chan struct{}, 1),
 		clusters: map[wire.ClusterName]*clusterDestination{}, storage: map[wire.FrameDBID]*destination{},
 	}
 	ds.pool = clusterpool.New(frames.Config{Password: cfg.Password, Sentinels: cfg.Sentinels, Logger: cfg.Logger}, ds.forgetLocked)
@@ -83,11 +85,18 @@ func (ds *destinations) persistent(v *state.View, id wire.FrameDBID) *destinatio
 			_, exists := v.Persistent(other)
 			return !exists
 		})
-		d = newDestination(func() ingest.Destination { return ingest.NewStorage(ds.objects(id)) })
+		d = newDestination(func() ingest.Destination { return ds.newStorage(id) })
 		ds.storage[id] = d
 		ds.signal()
 	}
 	return d
+}
+
+func (ds *destinations) newStorage(id wire.FrameDBID) *ingest.Storage {
+	if ds.swapper == nil {
+		return ingest.NewStorage(ds.objects(id))
+	}
+	return ingest.NewBatchingStorage(ds.objects(id), ds.swapper(id))
 }
 
 func (ds *destinations) signal() {

@@ -13,6 +13,7 @@ import (
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/fleet/placement"
+	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/video/demand"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -28,6 +29,8 @@ type Config struct {
 	Memory *framecache.Server
 	// Objects returns the object store of a persistent instance.
 	Objects func(wire.FrameDBID) *objects.Store
+	// Swapper lets the small frames for such an instance share a transaction; nil for none.
+	Swapper func(wire.FrameDBID) bodies.Swapper
 	Groups  Groups // nil for none
 	Logger  *slog.Logger
 

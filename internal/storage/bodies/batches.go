@@ -22,7 +22,12 @@ type Batches interface {
 	//
 	// Errors: those of Put. ErrPrecondition means that the key has another version.
 	Swap(ctx context.Context, key objects.Key, r io.Reader, opts SwapOptions) (objects.Info, error)
-	// SwapAll is like Swap for small objects with different keys. It stores all in one transaction, or none.
+	Swapper
+}
+
+// Swapper stores many small objects at once. Every persistent instance has one.
+type Swapper interface {
+	// SwapAll is like Batches.Swap for small objects with different keys. It stores all in one transaction, or none.
 	// After an error, Swap tells which of them cannot be stored.
 	//
 	// Errors: those of Swap. ErrPrecondition may also mean that an object needs a transaction of its own.
@@ -38,7 +43,7 @@ type SmallSwap struct {
 
 // SwapOptions configures Batches.Swap.
 type SwapOptions struct {
-	// PutOptions must have no TTL and no condition.
+	// PutOptions must have no condition. Only SwapAll takes a TTL.
 	objects.PutOptions
 	// Old is the version to replace. The zero value demands that there is no object.
 	Old Name

@@ -11,13 +11,18 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/peers/clocks"
 	"github.com/framedb/framedb/internal/storage/bodies"
 )
 
 var errNotTogether = wire.Errorf(wire.CodePrecondition, "these objects cannot be swapped together")
 
 func (c catalog) SwapAll(ctx context.Context, swaps []bodies.SmallSwap) error {
-	b := c.b
+	return SwapAll(ctx, c.b, swaps)
+}
+
+// SwapAll is the method of bodies.Swapper, also for an instance that is not a bucket.
+func SwapAll(ctx context.Context, b *Backend, swaps []bodies.SmallSwap) error {
 	rows, err := rowsOfSwaps(ctx, swaps)
 	if err != nil || len(rows) == 0 {
 		return err
@@ -62,11 +67,12 @@ func rowsOfSwaps(ctx context.Context, swaps []bodies.SmallSwap) ([]*insertion, e
 		}
 
 		m := &meta{version: newVersion(), crc: crc32.ChecksumIEEE(s.Data), swap: swapOf(s.SwapOptions), fixedExpiry: s.Expires}
-		if _, err := objects.New(describer{meta: m}).Put(ctx, s.Key, bytes.NewReader(s.Data), s.PutOptions); err != nil {
+		m.present = clocks.PresentOf(ctx)
+		rows[i] = &insertion{key: s.Key, data: s.Data, meta: m}
+		if _, err := objects.New(describer{row: rows[i]}).Put(ctx, s.Key, bytes.NewReader(s.Data), s.PutOptions); err != nil {
 			return nil, err
 		}
 
-		rows[i] = &insertion{key: s.Key, data: s.Data, meta: m}
 		if s.Data == nil {
 			rows[i].data = []byte{} // the driver would send NULL
 		}
@@ -79,7 +85,7 @@ func rowsOfSwaps(ctx context.Context, swaps []bodies.SmallSwap) ([]*insertion, e
 // describer is a backend whose put stores nothing, and completes the object's metadata.
 type describer struct {
 	objects.Backend
-	meta *meta
+	row *insertion
 }
 
 func (d describer) Put(_ context.Context, _ objects.Key, src *objects.Source, opts objects.PutOptions) (objects.Info, error) {
@@ -87,7 +93,9 @@ func (d describer) Put(_ context.Context, _ objects.Key, src *objects.Source, op
 		return objects.Info{}, err
 	}
 
-	d.meta.size, d.meta.sum, d.meta.contentType, d.meta.user = src.Size(), src.Sum(), opts.ContentType, opts.User
+	d.row.ttl = opts.TTL
+	m := d.row.meta
+	m.size, m.sum, m.contentType, m.user = src.Size(), src.Sum(), opts.ContentType, opts.User
 	return objects.Info{}, nil
 }
 
@@ -107,7 +115,7 @@ func (b *Backend) swapRows(ctx context.Context, tx *sql.Tx, rows []*insertion) e
 	var fresh, replacing []*insertion
 	var added int64
 	for _, row := range rows {
-		b.clock.stamp(row.meta, now, 0)
+		b.clock.stamp(row.meta, now, row.ttl)
 		added += row.meta.size
 		if row.meta.swap.old == (version{}) {
 			fresh = append(fresh, row)
