@@ -173,7 +173,7 @@ test-models: setup python-agent ## Run the examples with real models; it downloa
 	@python3 client/python/check.py models
 
 .PHONY: test-install
-test-install: setup ## Run the README's jobs and the tutorial outside the checkout: with `go install` and pip from git, with the .deb, and with the wheel on a minimal Debian (sudo)
+test-install: setup ## Run the README, the jobs with models and the tutorial outside the checkout: with `go install` and pip from git, with the .deb, and with the wheel on a minimal Debian (sudo)
 	@deploy/dev/test-install.sh
 
 .PHONY: test-deploy
@@ -210,7 +210,7 @@ e2e: ## Run the tests on a real Kubernetes of three nodes on this machine (sudo,
 	@deploy/e2e/run.sh $(E2E_ARGS)
 
 .PHONY: e2e-chart
-e2e-chart: ## Install the chart on that Kubernetes, and run the README's job (as e2e)
+e2e-chart: ## Install the chart on that Kubernetes, and run a job (as e2e)
 	@E2E_CHART=1 deploy/e2e/run.sh
 
 .PHONY: e2e-slow
@@ -244,11 +244,11 @@ docs: ## Generate the references of commands, routes, metrics and the Python API
 	go test ./agent ./httpapi ./internal/archtest -run 'Test(Command|Route|Metric)Reference' -update
 
 .PHONY: screenshots
-screenshots: test-tools python-agent ## Run the tutorial and the README's detector, and save pictures of the web UI in docs/images
+screenshots: test-tools python-agent ## Run the tutorial and the manual's detector, and save pictures of the web UI in docs/images
 	go test -c -o .cache/screenshots.test httpapi/pagetest/{browser,chromium,user,screenshots}_test.go
 	python3 client/python/check.py page docs/cameras/tutorial.md \
 	  'FRAMEDB_TEST_PAGE=http://127.0.0.1:5000/ FRAMEDB_TEST_SHOTS="$(CURDIR)/docs/images" "$(CURDIR)/.cache/screenshots.test" -test.run Manual'
-	FRAMEDB_TEST_SCREENSHOTS="$(CURDIR)/.cache/screenshots.test" FRAMEDB_TEST_SHOTS="$(CURDIR)/docs/images" python3 client/python/check.py models -k readme
+	FRAMEDB_TEST_SCREENSHOTS="$(CURDIR)/.cache/screenshots.test" FRAMEDB_TEST_SHOTS="$(CURDIR)/docs/images" python3 client/python/check.py models -k manual_program
 	mkdir -p .cache/shots
 	FRAMEDB_TEST_SHOTS="$(CURDIR)/.cache/shots" go test -count=1 -run 'TestPageShowsObjectsWithTheirResults|TestStoreViews' ./httpapi/pagetest
 	cp .cache/shots/job-small.png docs/images/job.png

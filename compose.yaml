@@ -13,7 +13,7 @@ services:
     stop_grace_period: 90s
     ports:
       # Without the address, other machines reach it too. Tokens then need TLS or a trusted network.
-      - 127.0.0.1:5000:5000 # the page and the REST API
+      - 127.0.0.1:5000:5000 # the web UI and the REST API
       - 127.0.0.1:5003:5003 # S3
     environment:
       FRAMEDB_API_TOKENS_FILE: /run/secrets/tokens

@@ -2719,7 +2719,7 @@ paths:
       summary: List the problems and their remedies
       description: |
         Asks every live agent and every cluster, so it takes a few seconds when one does not answer. `framedb status`, `framedb doctor`
-        and the page show this list. Status.degraded has only what the answering agent knows without asking.
+        and the web UI show this list. Status.degraded has only what the answering agent knows without asking.
       responses:
         '200': {description: 'findings, the worst first', content: {application/json: {schema: {type: array, items: {$ref: '#/components/schemas/Finding'}}}}}
         default: *failure

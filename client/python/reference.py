@@ -7,7 +7,9 @@ from __future__ import annotations
 
 import functools
 import inspect
+import re
 import sys
+import textwrap
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -65,12 +67,18 @@ def members(cls: type) -> Iterator[tuple[str, Any]]:
             yield name + parameters(value), value
 
 
+def text_of(value: Any) -> str:
+    """Return a docstring, with its indented examples in fences."""
+    example = re.compile(r"(?<=\n\n) {4}.*(?:\n+ {4}.*)*")
+    return example.sub(lambda code: f"```python\n{textwrap.dedent(code[0])}\n```", inspect.getdoc(value) or "")
+
+
 def describe(name: str, value: Any) -> Iterator[str]:
     """Yield the paragraphs about one public name."""
     yield f"## {name}"
     if not inspect.isclass(value):
         yield f"    framedb.{name}{parameters(value)}"
-        yield inspect.getdoc(value) or ""
+        yield text_of(value)
         return
 
     if bases := [base.__name__ for base in value.__bases__ if is_ours(base) and not base.__name__.startswith("_")]:
@@ -81,7 +89,7 @@ def describe(name: str, value: Any) -> Iterator[str]:
         yield "Fields: " + ", ".join(f"`{field}`" for field in fields) + "."
     for heading, function in members(value):
         yield f"**`{name}.{heading}`**"
-        yield inspect.getdoc(function) or ""
+        yield text_of(function)
 
 
 def page() -> str:

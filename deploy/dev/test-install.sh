@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs the last commit in the four ways that need no checkout, and runs the main job with each:
-# the README's jobs on directories, and the tutorial with its camera.
+# the README, the manual's jobs on directories, and the tutorial with its camera.
 # It unpacks the .deb into a temporary directory, and starts no service. Only the minimal Debian needs root.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -12,11 +12,11 @@ git clone --quiet . "$work/clone"
 cd "$work/clone"
 version=$(deploy/version.sh)
 
-# main_job BINARY REQUIREMENT runs both pages with this binary, and this package in a new environment.
+# main_job BINARY REQUIREMENT runs these pages with this binary, and this package in a new environment.
 main_job() {
   python3 -m venv --clear "$work/venv"
   "$work/venv/bin/pip" install --quiet --disable-pip-version-check --no-compile "$2" pyarrow
-  for page in README.md docs/cameras/tutorial.md; do
+  for page in README.md docs/jobs/models.md docs/cameras/tutorial.md; do
     FRAMEDB_TEST_BINARY=$1 "$work/venv/bin/python" client/python/tests/manual.py "$page"
   done
 }

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # test-newcomer.sh WHEEL installs a wheel as an ordinary user of a minimal Debian, which has Python and nothing of
-# FrameDB. It runs the README's jobs, ends all processes as a power cut does, and runs the jobs again. A second
+# FrameDB. It runs the manual's jobs, ends all processes as a power cut does, and runs the jobs again. A second
 # user of that machine must not reach the first one's files. It needs root, for debootstrap and chroot.
 set -euo pipefail
 [ $# = 1 ] || { echo "usage: test-newcomer.sh WHEEL" >&2; exit 2; }
@@ -28,7 +28,7 @@ cp -L /etc/resolv.conf /etc/hosts "$root/etc"
 cp -L "${SSL_CERT_FILE:-/etc/ssl/certs/ca-certificates.crt}" "$root/etc/ssl/certs/ca-certificates.crt"
 
 cp "$wheel" "$root/opt"
-cp -r --parents README.md client/python/tests/{agents.py,manual.py,readme.py,stand_in} "$root/opt"
+cp -r --parents docs/jobs/models.md client/python/tests/{agents.py,manual.py,models_page.py,stand_in} "$root/opt"
 chmod -R a+rX "$root/opt"
 for user in first second; do chroot "$root" useradd --create-home $user; done
 chmod 755 "$root"/home/*
@@ -45,13 +45,13 @@ if command -v go redis-server mariadbd ffmpeg framedb sudo; then exit 1; fi
 cd /home/first
 runuser -u first -- python3 -m venv venv
 runuser -u first -- venv/bin/pip install --quiet --disable-pip-version-check --no-compile "$(echo /opt/*.whl)[images,video]"
-runuser -u first -- venv/bin/python /opt/client/python/tests/readme.py /home/first
+runuser -u first -- venv/bin/python /opt/client/python/tests/models_page.py /home/first
 SCRIPT
 
 echo "After a restart of the machine:"
 boot <<'SCRIPT'
 cd /home/first
-runuser -u first -- venv/bin/python /opt/client/python/tests/readme.py /home/first
+runuser -u first -- venv/bin/python /opt/client/python/tests/models_page.py /home/first
 chmod 700 work
 
 refused() {

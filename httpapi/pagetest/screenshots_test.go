@@ -41,9 +41,9 @@ func TestScreenshotsOfTheManual(t *testing.T) {
 	b.screenshot("timeline")
 }
 
-// TestScreenshotOfTheReadme saves the README's picture. client/python/tests/real_models.py runs it after the README's
+// TestScreenshotOfTheDetector saves the picture of docs/jobs/models.md. client/python/tests/real_models.py runs it after that page's
 // program. FRAMEDB_TEST_PAGE is the address that `framedb open` prints, and FRAMEDB_TEST_JOB is BUCKET/NAME.
-func TestScreenshotOfTheReadme(t *testing.T) {
+func TestScreenshotOfTheDetector(t *testing.T) {
 	url := os.Getenv("FRAMEDB_TEST_PAGE")
 	b := open(t, 1140, 400, "--hide-scrollbars")
 
@@ -52,5 +52,5 @@ func TestScreenshotOfTheReadme(t *testing.T) {
 	b.eval("location.hash = '#/jobs/" + os.Getenv("FRAMEDB_TEST_JOB") + "'")
 	b.waitUntil("each photo has a picture", "pictures('main') >= 4 && visible('main svg rect').length >= 4")
 	b.eval("scrollTo(0, scrollY + visible('h2').find((x) => said(x).startsWith('Results')).getBoundingClientRect().top - 76)")
-	b.screenshot("readme")
+	b.screenshot("detector")
 }

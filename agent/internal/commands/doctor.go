@@ -36,7 +36,7 @@ where it has the agent's configuration and rights:
 
   kubectl -n framedb exec ds/framedb-agent -- framedb doctor
 
-It prints the findings that framedb status and the page show. A "notice", such as
+It prints the findings that framedb status and the web UI show. A "notice", such as
 a silent camera, does not change the exit code. It adds the checks that depend on
 where it runs: ports (REST API, gossip and Raft of each agent), clocks, sockets,
 memory (whether Redis can fork) and tls (the files on disk); on Kubernetes also

@@ -265,22 +265,22 @@ def check(shell: Shell, page: str) -> None:
     assert not mismatches, "\n".join([*mismatches, shell.output_of_jobs()])
 
 
-def check_readme(shell: Shell) -> None:
-    """Run the README, whose reader has photos and videos, and has named no agent."""
-    import readme
+def check_models_page(shell: Shell) -> None:
+    """Run the page on models, whose reader has photos and videos, and has named no agent."""
+    import models_page
 
-    readme.make_files(shell.home / "work")
+    models_page.make_files(shell.home / "work")
     shell.run("unset FRAMEDB_ADDR")
-    check(shell, readme.README.read_text())
-    readme.run_on_videos(shell, shell.home / "work")
-    readme.check_results(shell.home / "work")
-    readme.check_broken_files(shell, shell.home / "work")
+    check(shell, models_page.PAGE.read_text())
+    models_page.run_on_videos(shell, shell.home / "work")
+    models_page.check_results(shell.home / "work")
+    models_page.check_broken_files(shell, shell.home / "work")
 
 
 def main(page: str, command: str = "true") -> None:
     with shell_with_agent() as shell:
-        if Path(page).resolve() == ROOT.resolve() / "README.md":
-            check_readme(shell)
+        if Path(page).resolve() == ROOT.resolve() / "docs/jobs/models.md":
+            check_models_page(shell)
         else:
             check(shell, Path(page).read_text())
         code, output = shell.run(command)

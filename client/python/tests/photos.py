@@ -12,8 +12,8 @@ from test_image_files import HEIC, nef
 # What a detector must find in each. The HEIC is drawn, because no encoder for it is installed.
 PHOTOS = {"2026/IMG_0001.JPG": "person", "2026/IMG_0002.HEIC": None, "=1+1.png": "cup", "Kätzchen, klein.avif": "cat"}
 
-# The photos of the README's picture, which credits them. All are CC0 or in the public domain.
-README_PHOTOS = {"astronaut.png": "person", "camera.png": "person", "chelsea.png": "cat", "coffee.png": "cup"}
+# The photos of the manual's picture, which credits them. All are CC0 or in the public domain.
+MANUAL_PHOTOS = {"astronaut.png": "person", "camera.png": "person", "chelsea.png": "cat", "coffee.png": "cup"}
 
 _OTHER_FILES = {
     ".DS_Store": b"\0\0\0\1Bud1",
@@ -45,9 +45,9 @@ def make_messy_folder(folder: Path) -> None:
         os.utime(path, (1.7e9, 1.7e9))
 
 
-def make_readme_folder(folder: Path) -> None:
+def make_manual_folder(folder: Path) -> None:
     folder.mkdir()
-    for name in README_PHOTOS:
+    for name in MANUAL_PHOTOS:
         with _photo(name) as photo:
             photo.save(folder / name)
         os.utime(folder / name, (1.7e9, 1.7e9))

@@ -15,8 +15,8 @@ from camera_example import check_one_person, run_stages
 from job_examples import EXAMPLES, check_embed, check_tiles, run_example, transcribe
 from jobs import Folder, link_texts
 from killed_examples import check_chunks, check_masks
-from photos import PHOTOS, README_PHOTOS, make_messy_folder, make_readme_folder
-from readme import check_reviews, make_reviews, program_of
+from models_page import check_reviews, make_reviews, program_of
+from photos import PHOTOS, MANUAL_PHOTOS, make_messy_folder, make_manual_folder
 from test_directory import home  # noqa: F401
 
 import framedb
@@ -53,29 +53,29 @@ def test_boxes_example_writes_a_row_for_each_box(
     ]
 
 
-def test_readme_program_finds_things_in_real_photos(
+def test_manual_program_finds_things_in_real_photos(
     request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("HF_HOME", os.environ.get("HF_HOME") or str(Path.home() / ".cache" / "huggingface"))
     path = os.environ["PATH"]
     request.getfixturevalue("home")
-    make_readme_folder(tmp_path / "photos")
+    make_manual_folder(tmp_path / "photos")
 
     (tmp_path / "detect.py").write_text(program_of("detect.py"))
     subprocess.run([sys.executable, "detect.py"], cwd=tmp_path, check=True)
 
     with (tmp_path / "objects.csv").open(encoding="utf-8-sig", newline="") as file:
         found = {(row["key"], row["label"]) for row in csv.DictReader(file)}
-    assert found >= set(README_PHOTOS.items())
+    assert found >= set(MANUAL_PHOTOS.items())
 
     if screenshots := os.environ.get("FRAMEDB_TEST_SCREENSHOTS"):  # `make screenshots` names its program
         page = subprocess.check_output(["framedb", "open", "--no-browser"], text=True).strip()
         job = json.loads(subprocess.check_output(["framedb", "job", "list", tmp_path / "photos", "-o", "json"]))[0]
         env = {"PATH": path, "FRAMEDB_TEST_PAGE": page, "FRAMEDB_TEST_JOB": f"{job['bucket']}/{job['name']}"}
-        subprocess.run([screenshots, "-test.run", "Readme"], env=os.environ | env, check=True)
+        subprocess.run([screenshots, "-test.run", "Detector"], env=os.environ | env, check=True)
 
 
-def test_readme_program_labels_reviews(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_manual_program_labels_reviews(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HF_HOME", os.environ.get("HF_HOME") or str(Path.home() / ".cache" / "huggingface"))
     request.getfixturevalue("home")
     make_reviews(Path.cwd())
@@ -93,7 +93,7 @@ def test_chunks_example_resumes_after_a_kill(request: pytest.FixtureRequest, mon
 
 @pytest.mark.usefixtures("home")
 def test_masks_example_resumes_after_a_kill() -> None:
-    make_readme_folder(Path("photos"))
+    make_manual_folder(Path("photos"))
     with framedb.connect() as db:
         check_masks(db, [path.name for path in Path("photos").iterdir()])
 

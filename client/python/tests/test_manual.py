@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from agents import ROOT
-from manual import Shell, Step, check, check_readme, shell_with_agent
+from manual import Shell, Step, check, check_models_page, shell_with_agent
 
 LATER_PAGES = [
     "docs/cameras/cameras.md",
@@ -49,7 +49,13 @@ PERSONAL_PAGES = [
 
 def test_readme_prints_what_it_shows() -> None:
     with shell_with_agent() as shell:
-        check_readme(shell)
+        check(shell, (ROOT / "README.md").read_text())
+
+
+@pytest.mark.slow
+def test_models_page_prints_what_it_shows() -> None:
+    with shell_with_agent() as shell:
+        check_models_page(shell)
 
 
 @pytest.mark.slow

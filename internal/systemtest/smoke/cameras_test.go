@@ -39,7 +39,7 @@ func fetchFrame(p *agenttest.Agent, path, accept string) (string, []byte) {
 // readmeCommand returns the arguments of the README's first command that begins with prefix.
 func readmeCommand(t *testing.T, prefix string) string {
 	text, err := os.ReadFile(agenttest.RepoPath(t, "README.md"))
-	_, rest, found := strings.Cut(string(text), "    framedb "+prefix)
+	_, rest, found := strings.Cut(string(text), "\nframedb "+prefix)
 	if !found {
 		t.Fatalf("the README lacks %q: %v", prefix, err)
 	}

@@ -1,4 +1,4 @@
-"""A stand-in for the package that the README's programs import. `make test-models` uses the real one."""
+"""A stand-in for the package that the manual's programs import. `make test-models` uses the real one."""
 
 from collections.abc import Callable
 from pathlib import Path

@@ -1,8 +1,8 @@
-"""Gives the README what its reader has, and checks what its programs write.
+"""Gives docs/jobs/models.md what its reader has, and checks what its programs write.
 
-    python3 readme.py HOME
+    python3 models_page.py HOME
 
-That runs the README's jobs in a home directory, without any agent but the one that they start. A second run with
+That runs the page's jobs in a home directory, without any agent but the one that they start. A second run with
 the same directory must repeat no call. deploy/dev/test-newcomer.sh uses it.
 """
 
@@ -19,10 +19,8 @@ import av
 from manual import Shell, check
 from PIL import Image
 
-README = Path(__file__).parents[3] / "README.md"
+PAGE = Path(__file__).parents[3] / "docs" / "jobs" / "models.md"
 PHOTOS, SECONDS = 3, 3
-# The other sections need an agent, or a camera.
-START_OF_JOBS, END_OF_JOBS = "\n## Run a model on a folder\n", "\n## Cameras\n"
 
 REVIEWS = [["007", "A great café, and kind people", "POSITIVE"], ["008", 'The "soup"\nwas awful', "NEGATIVE"]]
 
@@ -34,7 +32,7 @@ def scene(left: int) -> Image.Image:
 
 
 def program_of(name: str) -> str:
-    return re.findall(rf"```python\n(# {name}\n.*?)```", README.read_text(encoding="utf-8"), re.DOTALL)[0]
+    return re.findall(rf"```python\n(# {name}\n.*?)```", PAGE.read_text(encoding="utf-8"), re.DOTALL)[0]
 
 
 def make_reviews(work: Path) -> None:
@@ -49,7 +47,7 @@ def check_reviews(work: Path) -> None:
 
 
 def run_on_videos(shell: Shell, work: Path) -> None:
-    """Change the program on photos as the README suggests."""
+    """Change the program on photos as the page suggests."""
     program = program_of("detect.py").replace("./photos", "./videos").replace('"objects"', '"frames"')
     program = program.replace('kind="image"', 'kind="video", fps=1').replace("objects.csv", "frames.csv")
     (work / "watch.py").write_text(program)
@@ -117,16 +115,15 @@ def main(home: Path) -> None:
     if not work.exists():
         make_files(work)
 
-    jobs = README.read_text(encoding="utf-8").partition(START_OF_JOBS)[2].partition(END_OF_JOBS)[0]
     shell = Shell(home, os.environ | {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}, {})
     try:
-        check(shell, jobs)
+        check(shell, PAGE.read_text(encoding="utf-8"))
         run_on_videos(shell, work)
     finally:
         shell.close()
 
     check_results(work)
-    print("the README's jobs have the right results, and have made each call once")
+    print("the page's jobs have the right results, and have made each call once")
 
 
 if __name__ == "__main__":
