@@ -58,7 +58,18 @@ func (u *upload) store(ctx context.Context, block []byte) error {
 func (u *upload) allocate(ctx context.Context, p redis.Pipeliner, part string) {
 	length := min(u.src.Announced()-u.stored, u.b.cfg.PartSize) - 1
 	if length > BlockSize {
-		// Adding zero extends the value, and does no harm if a lost attempt arrives late.
-		p.BitField(ctx, part, "INCRBY", "u8", 8*(length-1), 0)
+		p.Eval(ctx, allocateScript, []string{part}, length, 8*(length-1))
 	}
 }
+
+// allocateScript extends a value, if Redis then stays below half of its limit. Bytes that may never arrive
+// must not evict keys or block other writers. Adding zero does no harm if a lost attempt arrives late.
+// ARGV: the length, and the offset of the last byte in bits.
+const allocateScript = `
+local info = redis.call('INFO', 'memory')
+local used, limit = tonumber(info:match('used_memory:(%d+)')), tonumber(info:match('\nmaxmemory:(%d+)'))
+if limit == 0 or used + ARGV[1] < limit / 2 then
+  redis.call('BITFIELD', KEYS[1], 'INCRBY', 'u8', ARGV[2], 0)
+end
+return 0
+`

@@ -79,23 +79,29 @@ func TestUploadNoticesEachLostBlock(t *testing.T) {
 	}
 }
 
-func TestUploadOfAKnownSizeAllocatesItsPartOnce(t *testing.T) {
+func TestUploadOfAKnownSizeAllocatesItsPartIfThereIsRoom(t *testing.T) {
 	t.Parallel()
 	ctx, rdb := t.Context(), redistest.Start(t).Client()
 	size := int64(2*redisstore.BlockSize + 1)
 	data := make([]byte, size)
 	data[size-2] = 0xff
 
-	afterFirstBlock := readerFunc(func() {
-		if got := rdb.StrLen(ctx, rdb.RandomKey(ctx).Val()).Val(); got != size-1 {
-			t.Errorf("got a part of %d bytes, want %d", got, size-1)
-		}
-	})
-	body := io.MultiReader(bytes.NewReader(data[:redisstore.BlockSize]), afterFirstBlock, bytes.NewReader(data[redisstore.BlockSize:]))
+	for maxMemory, want := range map[string]int64{"0": size - 1, "1gb": size - 1, "64mb": redisstore.BlockSize} {
+		rdb.FlushAll(ctx)
+		rdb.ConfigSet(ctx, "maxmemory", maxMemory)
+		rdb.SetRange(ctx, "other", 24<<20, "x")
 
-	_, err := storeAt(t, rdb, redisstore.Config{}).Put(ctx, "o", body, objects.PutOptions{Size: &size})
-	if err != nil || rdb.Get(ctx, "o").Val() != string(data) {
-		t.Errorf("got %v or other bytes, want the object", err)
+		var got int64
+		afterFirstBlock := readerFunc(func() {
+			got = rdb.StrLen(ctx, rdb.Keys(ctx, "framedb:part:*").Val()[0]).Val()
+			rdb.ConfigSet(ctx, "maxmemory", "0")
+		})
+		body := io.MultiReader(bytes.NewReader(data[:redisstore.BlockSize]), afterFirstBlock, bytes.NewReader(data[redisstore.BlockSize:]))
+
+		_, err := storeAt(t, rdb, redisstore.Config{}).Put(ctx, "o", body, objects.PutOptions{Size: &size})
+		if err != nil || got != want || rdb.Get(ctx, "o").Val() != string(data) {
+			t.Errorf("maxmemory %s: got a part of %d bytes and %v, want %d and the object", maxMemory, got, err, want)
+		}
 	}
 }
 
