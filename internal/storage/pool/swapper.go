@@ -26,5 +26,12 @@ func (b *backend) SwapAll(ctx context.Context, swaps []bodies.SmallSwap) (err er
 	default:
 		err = wire.Errorf(wire.CodePrecondition, "the cluster %s stores its objects one by one", b.id)
 	}
-	return b.explain(b.pool.causeOf(o, err))
+	if err != nil {
+		return b.explain(b.pool.causeOf(o, err))
+	}
+
+	for _, swap := range swaps {
+		b.observe(swap.Key, nil)
+	}
+	return nil
 }

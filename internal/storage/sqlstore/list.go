@@ -3,8 +3,11 @@ package sqlstore
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"slices"
 	"strings"
+
+	"github.com/go-sql-driver/mysql"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
@@ -103,9 +106,15 @@ func (b *Backend) page(ctx context.Context, prefix, after string, limit int) (ob
 	return page, err
 }
 
+// invalidCharacters is the error of MariaDB for bytes that it cannot compare with a column of text.
+const invalidCharacters = 1300
+
 func (b *Backend) listRows(ctx context.Context, s span, limit int) ([]string, error) {
 	condition, args := where[string]("`key`", s)
 	rows, err := b.db.QueryContext(ctx, b.sql(selectKeys+condition+" ORDER BY `key` LIMIT ?"), append(args, limit)...)
+	if errors.Is(err, &mysql.MySQLError{Number: invalidCharacters}) {
+		return nil, wire.InField("cursor", wire.Errorf(wire.CodeInvalidArgument, "it is not UTF-8: give the cursor of the previous page"))
+	}
 	if err != nil {
 		return nil, err
 	}

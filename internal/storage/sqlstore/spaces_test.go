@@ -159,3 +159,14 @@ func TestObjectInForeignRowIsServed(t *testing.T) {
 		t.Errorf("changed by its program: %q, %v", got, err)
 	}
 }
+
+// MariaDB refuses to compare such a cursor, and the other servers list what follows it.
+func TestListBlamesACursorThatIsNotText(t *testing.T) {
+	t.Parallel()
+	store := objects.New(open(t, mysqltest.Start(t).Database(), sqlstore.Config{}))
+
+	_, err := store.List(t.Context(), objects.ListOptions{Cursor: "\xff"})
+	if err != nil && (!errors.Is(err, wire.ErrInvalidArgument) || wire.AsError(err).Field != "cursor") {
+		t.Errorf("got %v, want a page or an error in the field cursor", err)
+	}
+}
