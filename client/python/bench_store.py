@@ -33,7 +33,7 @@ def object_calls(address: str, instance: str) -> Calls:
 def class_calls(address: str, source: str) -> Calls:
     """Return the calls of the FrameDB class. It writes a reference count with each frame."""
     db: Any = FrameDB({}, Env(addr=address), logging.getLogger())
-    _, connection = db._FrameDB__handle_new_connection(source)  # noqa: SLF001
+    _, connection = db._FrameDB__handle_new_connection(source)
 
     def count_of(key: str) -> str:
         return "ref__" + key.removesuffix("__" + SIZE)

@@ -89,7 +89,7 @@ var layers = []layer{
 	{"internal/testkit", []string{"client", "httpapi", agentParts, "internal/jobs/jobwire", "internal/peers/serverid", "internal/storage", "raftstore"},
 		"only tests import it"},
 	{"internal/bench",
-		[]string{"client", "internal/storage/pool", "internal/storage/sqlstore", "internal/testkit/s3test",
+		[]string{"client", "internal/disk", "internal/storage/pool", "internal/storage/sqlstore", "internal/testkit/s3test",
 			"internal/testkit/videotest", "internal/video"},
 		"it measures what a user's program sees"},
 

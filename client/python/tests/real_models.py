@@ -16,7 +16,7 @@ from job_examples import EXAMPLES, check_embed, check_tiles, run_example, transc
 from jobs import Folder, link_texts
 from killed_examples import check_chunks, check_masks
 from models_page import check_reviews, make_reviews, program_of
-from photos import PHOTOS, MANUAL_PHOTOS, make_messy_folder, make_manual_folder
+from photos import MANUAL_PHOTOS, PHOTOS, make_manual_folder, make_messy_folder
 from test_directory import home  # noqa: F401
 
 import framedb

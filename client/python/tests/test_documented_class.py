@@ -54,7 +54,9 @@ def test_keys_without_a_size_are_read_in_the_required_sizes(db: framedb.FrameDB,
     assert compat.get_frames_from(source, [key, f"{key}__64x48"]) == (True, [b"small", b"large", b"large"])
 
 
-def test_shared_memory_serves_only_sources_of_large_frames(db, compat, source, monkeypatch) -> None:
+def test_shared_memory_serves_only_sources_of_large_frames(
+    db: framedb.FrameDB, compat: FrameDB, source: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
     asked = []
     read_shared = Data._read_shared
     monkeypatch.setattr(Data, "_read_shared", lambda *arguments: asked.append(size) or read_shared(*arguments))

@@ -206,7 +206,7 @@ def test_put_reuses_only_an_open_connection(agent: Agent, monkeypatch: pytest.Mo
     used: list[socket.socket] = []
     request = http.client.HTTPConnection.request
 
-    def record(connection, method, target, **arguments):
+    def record(connection: http.client.HTTPConnection, method: str, target: str, **arguments: object) -> None:
         if target.endswith("/reused"):
             used.append(connection.sock)
         request(connection, method, target, **arguments)

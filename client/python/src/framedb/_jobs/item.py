@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, BinaryIO
 
 from .._encoding.formats import identify
 from .._errors import ConflictError, Error, UnavailableError
-from .._storage.objects import Objects, Progress
+from .._storage.objects import Objects
 from .._transport.client import Client
 from .._transport.http import Response
 from .._values import whole_number
@@ -48,11 +48,9 @@ class _WatchedObjects(Objects):
             self.error = e
             raise
 
-    def _stream(
-        self, key: str, etag: str, start: int, end: int | None, progress: Progress | None = None
-    ) -> Generator[bytes, None, None]:
+    def _stream(self, *args: Any, **options: Any) -> Generator[bytes, None, None]:
         try:
-            yield from super()._stream(key, etag, start, end, progress)
+            yield from super()._stream(*args, **options)
         except Error as e:
             self.error = e
             raise
