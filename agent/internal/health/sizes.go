@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/findings"
@@ -15,6 +16,9 @@ import (
 
 // SizesInterval is the pause between two calls of Sizes.Measure.
 const SizesInterval = 10 * time.Second
+
+// parallelSizes leaves most of the agent's pool to requests. The pool refuses them while 64 instances are in use.
+const parallelSizes = 16
 
 // Sizes exports the used bytes and the limits of the instances that this node owns. A scrape needs no
 // token, so it only reads what Measure has found.
@@ -44,18 +48,17 @@ func incarnationOf(p *wire.PersistentInstance) incarnation { return incarnation{
 
 // Measure asks the persistent instances for their sizes. One that does not answer has no size afterwards.
 func (s *Sizes) Measure(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, spaceTimeout)
-	defer cancel()
-
-	var queries sync.WaitGroup
+	var queries errgroup.Group
+	queries.SetLimit(parallelSizes)
 	next := map[incarnation]int64{}
 	for _, p := range s.owned() {
-		queries.Go(func() {
+		queries.Go(func() error {
 			if used, known := s.measureOne(ctx, p); known {
 				s.mu.Lock()
 				defer s.mu.Unlock()
 				next[incarnationOf(p)] = used
 			}
+			return nil
 		})
 	}
 	queries.Wait()
@@ -73,6 +76,8 @@ func (s *Sizes) measureOne(ctx context.Context, p *wire.PersistentInstance) (use
 		return used, true
 	}
 
+	ctx, cancel := context.WithTimeout(ctx, spaceTimeout)
+	defer cancel()
 	used, err := s.Usage(ctx, p.ID)
 	return used, err == nil
 }
