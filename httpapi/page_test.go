@@ -2,6 +2,8 @@ package httpapi_test
 
 import (
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -59,6 +61,26 @@ func TestPageFilesAreServed(t *testing.T) {
 	visit(a.do("GET", "/", "", "Accept", asBrowser).body, "/")
 	if len(seen) < 8 || total > 100_000 {
 		t.Errorf("the page has %d files, which take %d bytes to send: it should load quickly", len(seen), total)
+	}
+}
+
+// Scripts are served without indentation and comment lines, which would change a string that spans lines.
+func TestPageScriptsKeepEachStringOnOneLine(t *testing.T) {
+	names, _ := filepath.Glob("page/*.js")
+	if len(names) == 0 {
+		t.Fatal("got no scripts, want some")
+	}
+
+	for _, name := range names {
+		script, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i, line := range strings.Split(string(script), "\n") {
+			if strings.Count(line, "`")%2 != 0 || strings.HasSuffix(line, `\`) {
+				t.Errorf("%s:%d: got an open string, want it to end on its line", name, i+1)
+			}
+		}
 	}
 }
 

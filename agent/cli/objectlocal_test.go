@@ -53,7 +53,7 @@ func TestObjectChangesFailWithoutTheirReplicas(t *testing.T) {
 	t.Parallel()
 	onObjects(t, func(t *testing.T, s objectFixture) {
 		dir := t.TempDir()
-		for _, name := range []string{"a", "b"} {
+		for _, name := range []string{"a", "b", "c", "d", "e", "f", "g", "h"} { // fewer files get no batch
 			clitest.Write(t, filepath.Join(dir, name), []byte(name))
 		}
 		s.ok("put", "mem/dir/", dir)

@@ -264,7 +264,16 @@ func TestUntypedObjectIsDownloaded(t *testing.T) {
 	downloads := proctest.TempDir(t)
 	b := open(t, wideWidth, wideHeight)
 	b.call("Page.setDownloadBehavior", map[string]any{"behavior": "allow", "downloadPath": downloads}, nil)
-	b.call("Page.navigate", map[string]any{"url": n.url() + object}, nil)
+
+	// Chromium drops a request when a network interface changes, and a busy agent may answer with an error page.
+	polltest.Eventually(t, func() error {
+		var got struct{ ErrorText string }
+		b.call("Page.navigate", map[string]any{"url": n.url() + object}, &got)
+		if got.ErrorText != "net::ERR_ABORTED" {
+			return fmt.Errorf("got the error %q, want a navigation that gives way to a download", got.ErrorText)
+		}
+		return nil
+	})
 	polltest.Eventually(t, func() error {
 		_, err := os.Stat(filepath.Join(downloads, "clip.mp4"))
 		return err

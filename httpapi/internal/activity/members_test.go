@@ -21,3 +21,11 @@ func TestLagComparesAReplicaWithItsOwnMaster(t *testing.T) {
 		}
 	}
 }
+
+func TestTrafficOfAMasterOmitsReplication(t *testing.T) {
+	const info = "\nrun_id:a\r\ntotal_net_input_bytes:100\r\ntotal_net_output_bytes:500\r\n" +
+		"total_net_repl_input_bytes:30\r\ntotal_net_repl_output_bytes:200\r\n"
+	if got := trafficOf("alpha", info); got.Run != "a" || got.Received != 70 || got.Sent != 300 {
+		t.Errorf("got %+v, want the run a with 70 bytes received and 300 sent", got)
+	}
+}
