@@ -249,6 +249,7 @@ func TestObjectCommandsTakeABucket(t *testing.T) {
 
 	fx.create("late")
 	fx.run("bucket info corpus", 0, `State +ready\nBytes +400 KiB\nSize +no limit\nWhere +on node n1\nCopies +1\n`)
+	fx.run("instance list", 0, `corpus +bucket +- +ready +n1 +-\n`, `plain +database`, `mem +cluster`)
 	fx.run("bucket info absent", command.ExitNotFound)
 	fx.run("bucket list", 0, `corpus +400 KiB +- +on node n1 +1 +ready`, `late +- +- +on node n1 +1 +creating`, "also serve plain, mem")
 }

@@ -34,7 +34,8 @@ func TestObjectCopyTakesLocalPaths(t *testing.T) {
 
 		s.ok("cp", "mem/one/a.bin", filepath.Join(to, "b.bin"))
 		s.ok("cp", "corpus/all/", to)
-		for _, name := range []string{"a.bin", "b.bin"} {
+		s.ok("cp", "mem/one/a.bin", to+"/new/")
+		for _, name := range []string{"a.bin", "b.bin", "new/a.bin"} {
 			if got := read(t, filepath.Join(to, name)); string(got) != content {
 				t.Errorf("%s: got %q, want %q", name, got, content)
 			}
@@ -44,6 +45,7 @@ func TestObjectCopyTakesLocalPaths(t *testing.T) {
 		s.fails(command.ExitUsage, "--if-absent", "cp", "--if-absent", "mem/one/a.bin", file)
 		s.fails(command.ExitUsage, "both arguments", "cp", file, ".")
 		s.fails(command.ExitUsage, "begin a local path", "cp", "My clip.mp4", "mem/")
+		s.fails(command.ExitNotFound, `give "./testdata/"`, "cp", "testdata/", "mem/")
 		s.fails(command.ExitNotFound, "absent", "cat", "mem/one/a.bin", "mem/absent")
 	})
 }

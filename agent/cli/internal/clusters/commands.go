@@ -32,8 +32,8 @@ func AddCommands(a *command.App, root *cobra.Command) {
 		{Group: "raft", Use: "transfer [NODE]", Short: "Transfer leadership to the given voter, or to the most up-to-date one",
 			Complete: a.CompleteFrom(1, command.NodeNames, nil), Run: command.ByName(api.TransferLeadership, printLeader)},
 
-		{Group: "instance", Use: "list", Aliases: "ls", Short: "List all FrameDB IDs with their roles, nodes and URLs",
-			Run: command.ListAll(listInstances, instanceTable)},
+		{Group: "instance", Use: "list", Aliases: "ls", Short: "List all FrameDB IDs with their kinds, nodes and URLs",
+			Run: command.ListAll(listInstances, printInstances)},
 		{Use: "resolve ID", Short: "Print the URL of an instance", Long: "The name of a cluster stands for its master.",
 			Example:  "  framedb resolve cameras-redis-node-0\n  framedb resolve cameras-redis-node-0 -o json",
 			Complete: a.CompleteFrom(1, command.InstanceNames, nil), Run: command.ByName(api.Resolve, command.OneRow(instanceTable))},

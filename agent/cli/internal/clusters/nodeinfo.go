@@ -30,7 +30,7 @@ func describeNode(c *client.Client, ctx context.Context, name wire.NodeName) (no
 		return nodeInfo{}, wire.Errorf(wire.CodeNotFound, "there is no node %q: see framedb node list", name)
 	}
 
-	instances, err := listInstances(c, ctx)
+	instances, err := c.Instances(ctx, client.InstanceQuery{})
 	if err != nil {
 		return nodeInfo{}, err
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -125,7 +126,7 @@ and counted, unless --if-absent is given. A linked file becomes an ordinary obje
 It has no checksum to compare, so it is never skipped.
 
 FROM and TO are BUCKET/KEY. One of them may be a local path that begins with . or /.
-The command then works like object put or object get.`,
+The command then works like object put or object get, which have more flags.`,
 		Example: "  framedb object cp corpus/crops/7.png corpus/best.png\n  framedb object cp corpus/ archive/2026/\n" +
 			"  framedb object cp ./clip.mp4 archive/clips/",
 		ValidArgsFunction: completeObjectsOrPaths(a),
@@ -199,6 +200,9 @@ func copyObjects(ctx context.Context, s *command.Session, from, to string, cond 
 		}
 	}
 	in, err := s.OpenObjects(ctx, src.ID)
+	if _, notAFile := os.Stat(from); errors.Is(err, wire.ErrNotFound) && notAFile == nil {
+		return fmt.Errorf("%w\nTo copy the local file, give %q", err, "./"+from)
+	}
 	if err != nil {
 		return err
 	}

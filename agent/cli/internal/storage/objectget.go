@@ -77,6 +77,11 @@ func getObject(ctx context.Context, s *command.Session, arg, file string) error 
 	case file == "-" && s.Terminal(s.Out):
 		return command.Usagef(s.Cmd, "an object is not written to a terminal: give a FILE, or print text with framedb object cat")
 	}
+	if strings.HasSuffix(file, "/") {
+		if err := destination.MakeDir(filepath.Clean(file), 0o755); err != nil {
+			return err
+		}
+	}
 	if st, err := os.Stat(file); err == nil && st.IsDir() {
 		file = filepath.Join(file, from.Base())
 	}
