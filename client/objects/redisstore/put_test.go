@@ -105,12 +105,16 @@ func TestUploadOfAKnownSizeAllocatesItsPartIfThereIsRoom(t *testing.T) {
 	}
 }
 
+// A sweep deletes metadata whose probe differs from the value's.
 func TestProbeOfAPutIsTheOneThatRedisComputes(t *testing.T) {
 	t.Parallel()
 	store := storeAt(t, redistest.Start(t).Client(), redisstore.Config{})
 
 	for _, size := range []int64{0, 1024, 1025, 1038, 16<<10 + 1, 100_003, redisstore.BlockSize - 1} {
 		mustPut(t, store, "o", random(size), objects.PutOptions{})
+		if _, err := store.Sweep(t.Context(), objects.SweepAges{}); err != nil {
+			t.Fatal(err)
+		}
 		if info, err := store.Stat(t.Context(), "o"); err != nil || info.Foreign {
 			t.Errorf("%d bytes: got %+v and %v, want an unchanged object", size, info, err)
 		}
