@@ -77,7 +77,7 @@ def describe(name: str, value: Any) -> Iterator[str]:
     """Yield the paragraphs about one public name."""
     yield f"## {name}"
     if not inspect.isclass(value):
-        yield f"    framedb.{name}{parameters(value)}"
+        yield f"```python\nframedb.{name}{parameters(value)}\n```"
         yield text_of(value)
         return
 
