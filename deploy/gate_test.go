@@ -120,8 +120,8 @@ func TestSummaryCountsLeftOutTests(t *testing.T) {
 		"== Left out\n5 tests: "+system+" runs them\n1 passed, 0 failed, 0 skipped\n$")
 
 	wantOutput(t, summaryOf("gate", wide, wide+" runs: TestLater TestOther\n"), false, "1 tests: "+wide)
-	wantOutput(t, summaryOf("gate", wide, wide+" runs: TestOther\n"), true, `== Failures\nFAIL: m TestLater/old\nNo ring runs`)
-	wantOutput(t, summaryOf("race", system, wide+" runs: TestOther\n"), true, `No ring runs`)
+	wantOutput(t, summaryOf("gate", wide, wide+" runs: TestOther\n"), true, `== Failures\nFAIL: m TestLater/old\nNo tier runs`)
+	wantOutput(t, summaryOf("race", system, wide+" runs: TestOther\n"), true, `No tier runs`)
 }
 
 func TestSummaryWarnsAboveTheBudget(t *testing.T) {

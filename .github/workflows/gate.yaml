@@ -6,7 +6,7 @@ on:
 permissions:
   contents: read
 jobs:
-  ring:
+  test:
     strategy:
       fail-fast: false
       matrix:
