@@ -3,7 +3,6 @@ package ingest
 import (
 	"bytes"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/framedb/framedb/client/frames"
@@ -24,7 +23,7 @@ var _ Destination = (*Storage)(nil)
 // NewStorage returns a Destination that writes to s.
 func NewStorage(s *objects.Store) *Storage { return &Storage{store: s} }
 
-// NewBatchingStorage is like NewStorage, but commits consecutive small frames together.
+// NewBatchingStorage is like NewStorage, but commits consecutive frames together.
 func NewBatchingStorage(s *objects.Store, batches bodies.Swapper) *Storage {
 	return &Storage{store: s, batches: batches}
 }
@@ -45,7 +44,7 @@ func (s *Storage) StoreAbsent(ctx context.Context, batch frames.Lane) ([]frames.
 func (s *Storage) storeFrames(ctx context.Context, batch frames.Lane, overwrite bool) ([]frames.Stored, error) {
 	stored := make([]frames.Stored, len(batch.Frames))
 	for done := 0; done < len(stored); {
-		rows, n := leadingSmallFrames(batch.Frames[done:])
+		rows, n := leadingFrames(batch.Frames[done:])
 		group := batch.Frames[done:][:max(n, 1)]
 
 		isInserted, err := s.insertAll(ctx, rows)
@@ -65,26 +64,27 @@ func (s *Storage) storeFrames(ctx context.Context, batch frames.Lane, overwrite 
 	return stored, nil
 }
 
-// A transaction takes no further frame once it has this many bytes or objects.
+// The limits of a transaction. Its bytes stay below what an instance takes at once.
 const (
-	transactionBytes   = 2 << 20
+	transactionBytes   = 5 << 20
 	transactionObjects = 256
 )
 
-// leadingSmallFrames returns the objects of the first n frames, which may share a transaction.
-func leadingSmallFrames(all []frames.LaneFrame) (rows []bodies.SmallSwap, n int) {
-	isLarge := func(p frames.Pair) bool { return len(p.Value) > bodies.MaxInline }
+// leadingFrames returns the objects of the first n frames, which may share a transaction.
+func leadingFrames(all []frames.LaneFrame) (rows []bodies.SmallSwap, n int) {
 	size := 0
 
 	for _, f := range all {
-		if size >= transactionBytes || len(rows) >= transactionObjects || slices.ContainsFunc(f.Pairs, isLarge) {
+		for _, p := range f.Pairs {
+			size += len(p.Value)
+		}
+		if size > transactionBytes || len(rows) >= transactionObjects {
 			break
 		}
 
 		opts := bodies.SwapOptions{PutOptions: putOptions(&f)}
 		for _, p := range f.Pairs {
 			rows = append(rows, bodies.SmallSwap{Key: objects.Key(p.Key), Data: p.Value, SwapOptions: opts})
-			size += len(p.Value)
 		}
 		n++
 	}

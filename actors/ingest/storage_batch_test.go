@@ -31,7 +31,7 @@ func laneOfSizes(prefix string, sizes ...int) (lane frames.Lane) {
 	return lane
 }
 
-func TestStorageCommitsSmallFramesTogether(t *testing.T) {
+func TestStorageCommitsFramesTogether(t *testing.T) {
 	tiertest.Slow(t)
 	t.Parallel()
 	ctx, bucket := t.Context(), buckettest.New(t, mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0"))
@@ -51,10 +51,12 @@ func TestStorageCommitsSmallFramesTogether(t *testing.T) {
 		commits    []int
 		duplicates int // at the start
 	}{
-		{"around a large frame", laneOfSizes("a", 1, 2, bodies.MaxInline+1, 0, 4, 5), []int{2, 3}, 0},
+		{"around a large frame", laneOfSizes("a", 1, 2, transactionBytes+1, 0, 4, 5), []int{2, 3}, 0},
 		{"a retry with other bytes", laneOfSizes("a", 1, 2, 3, 9, 9, 9, 9), nil, 2},
 		{"many objects", laneOfSizes("b", slices.Repeat([]int{1}, 300)...), []int{256, 44}, 0},
-		{"many bytes", laneOfSizes("c", slices.Repeat([]int{bodies.MaxInline}, 18)...), []int{16, 2}, 0},
+		{"many bytes", laneOfSizes("c", slices.Repeat([]int{bodies.MaxInline}, 42)...), []int{40, 2}, 0},
+		{"rows and files", laneOfSizes("d", 1<<20, 1, bodies.MaxInline+1), []int{3}, 0},
+		{"a longer retry", laneOfSizes("d", 1<<20, 1, bodies.MaxInline+1, 1<<20), nil, 3},
 	} {
 		commits = nil
 		stored, err := storage.Store(ctx, c.lane, frames.PutOptions{})
@@ -63,7 +65,7 @@ func TestStorageCommitsSmallFramesTogether(t *testing.T) {
 		}
 
 		for i, f := range c.lane.Frames {
-			data, info, err := bucket.ReadAll(ctx, objects.Key(f.Pairs[0].Key), 1<<20)
+			data, info, err := bucket.ReadAll(ctx, objects.Key(f.Pairs[0].Key), 2*transactionBytes)
 			isWhole := slices.Equal(data, f.Pairs[0].Value) && info.Expires.Sub(info.Modified) == time.Hour && info.User["format"] == "gray"
 			if err != nil || !isWhole || stored[i].Duplicate != (i < c.duplicates) {
 				t.Errorf("%s, frame %d: got %+v, %+v and %v, want it as it was sent", c.name, i, stored[i], info, err)

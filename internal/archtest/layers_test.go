@@ -32,7 +32,7 @@ var anywhere = []string{"internal/text/glob", "internal/retry", "internal/text/s
 // versions stay in use.
 var carried = []string{
 	"internal/text/glob",
-	"internal/storage/bodies", "internal/storage/leanread", "internal/storage/listing", "internal/storage/localfile",
+	"internal/storage/bodies", "internal/storage/groupcommit", "internal/storage/leanread", "internal/storage/listing", "internal/storage/localfile",
 	"internal/storage/pool", "internal/storage/prefetch", "internal/storage/sqlconn", "internal/storage/sqlstore",
 	"internal/storage/caller", "internal/storage/lag", "internal/storage/unreadable", "internal/storage/objectstream", "internal/storage/tikv",
 	"internal/frames/framekeys", "internal/frames/framewrite", "internal/frames/groupstore", "internal/frames/metadata",

@@ -39,7 +39,7 @@ func (c *s3Comparison) compareOnDisk() {
 	}
 
 	ingestion := []*objectWay{c.bucket.ingestionWay(), c.instance.ingestionWay()}
-	for _, size := range []int{4 << 10, 100 << 10} {
+	for _, size := range []int{4 << 10, 100 << 10, 1 << 20} {
 		c.compareCosts(costComparison{size: size, clients: 1, calls: []string{"put"}, ours: ingestion, peers: peers})
 	}
 }

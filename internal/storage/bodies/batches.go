@@ -25,9 +25,9 @@ type Batches interface {
 	Swapper
 }
 
-// Swapper stores many small objects at once. Every persistent instance has one.
+// Swapper stores many objects at once. Every persistent instance has one.
 type Swapper interface {
-	// SwapAll is like Batches.Swap for small objects with different keys. It stores all in one transaction, or none.
+	// SwapAll is like Batches.Swap for objects with different keys. It stores all in one transaction, or none.
 	// After an error, Swap tells which of them cannot be stored.
 	//
 	// Errors: those of Swap. ErrPrecondition may also mean that an object needs a transaction of its own.

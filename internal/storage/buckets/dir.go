@@ -40,8 +40,9 @@ type Dir struct {
 	buffers *buffers.Pool
 	cache   *objectcache.Cache // gives way if it is on the same disk
 
-	addrFlag   string // see Config.AddrFlag
-	unrecorded *unrecorded
+	addrFlag    string // see Config.AddrFlag
+	unrecorded  *unrecorded
+	folderSyncs *folderSyncs
 	// guard returns an error if the folder is another agent's. It may be nil.
 	guard func() error
 }

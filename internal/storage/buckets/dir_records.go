@@ -63,7 +63,7 @@ func (d *Dir) writeRecord(name bodies.Name, record []byte, syncs bool) error {
 		err = file.Truncate(int64(len(record)))
 	}
 	if err == nil && syncs {
-		err = errors.Join(file.Sync(), atomicfile.SyncDir(filepath.Dir(path)))
+		err = errors.Join(file.Sync(), d.folderSyncs.syncNameOf(path))
 	}
 	if closeErr := file.Close(); err == nil {
 		err = closeErr
@@ -96,11 +96,7 @@ func (d *Dir) makeRecordFolder(path string) error {
 	}
 
 	for _, folder := range []string{filepath.Join(d.path, recordsFolder), path} {
-		err := os.Mkdir(folder, modePrivate)
-		if err == nil {
-			err = atomicfile.SyncDir(filepath.Dir(folder))
-		}
-		if err != nil && !errors.Is(err, fs.ErrExist) {
+		if err := d.folderSyncs.makeFolder(folder); err != nil {
 			return d.explain(err)
 		}
 	}

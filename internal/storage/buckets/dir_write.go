@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/framedb/framedb/internal/disk/atomicfile"
 	"github.com/framedb/framedb/internal/disk/freespace"
 	"github.com/framedb/framedb/internal/storage/bodies"
 )
@@ -71,7 +70,7 @@ func (d *Dir) Write(_ context.Context, name bodies.Name, r io.Reader, size int64
 		err = d.explain(closeErr)
 	}
 	if err == nil {
-		err = d.explain(atomicfile.SyncDir(filepath.Dir(w.path)))
+		err = d.explain(d.folderSyncs.syncNameOf(w.path))
 	}
 	if err != nil {
 		os.Remove(w.path) // if this fails too, the sweep removes the file
@@ -133,10 +132,7 @@ func (w *bodyWriter) create() (err error) {
 
 	w.file, err = os.OpenFile(w.path, flags, mode)
 	if errors.Is(err, fs.ErrNotExist) { // some tools leave out empty folders when they copy a disk
-		if err = os.Mkdir(filepath.Dir(w.path), 0o700); err == nil || errors.Is(err, fs.ErrExist) {
-			err = atomicfile.SyncDir(w.dir.path)
-		}
-		if err == nil {
+		if err = w.dir.folderSyncs.makeFolder(filepath.Dir(w.path)); err == nil {
 			w.file, err = os.OpenFile(w.path, flags, mode)
 		}
 	}

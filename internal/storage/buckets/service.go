@@ -81,6 +81,7 @@ type Service struct {
 	verifications, fetches *flights
 
 	unrecorded       unrecorded
+	folderSyncs      folderSyncs
 	damagedDatabases damagedDatabases
 	ownership
 	// refused has the IDs of the buckets whose stores have failed to take a body.
@@ -223,6 +224,7 @@ func (s *Service) Dir(p *wire.PersistentInstance) *Dir {
 		marker: markerOf(p),
 		id:     p.ID, node: s.cfg.Node, limit: s.cfg.DiskLimit, buffers: &s.buffers, cache: s.cfg.Cache,
 		addrFlag: s.cfg.AddrFlag, unrecorded: &s.unrecorded, guard: func() error { return s.checkFolder(p, path) },
+		folderSyncs: &s.folderSyncs,
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/framedb/framedb/internal/storage/sqlstore"
 )
 
-// Swapper is like Store, for batches of small objects. A cluster refuses them with ErrPrecondition.
+// Swapper is like Store, for batches of objects. A cluster refuses them with ErrPrecondition.
 func (p *Pool) Swapper(id wire.FrameDBID) bodies.Swapper { return &backend{pool: p, id: id} }
 
 func (b *backend) SwapAll(ctx context.Context, swaps []bodies.SmallSwap) (err error) {

@@ -2,6 +2,7 @@ package sqlstore
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -38,29 +39,15 @@ func (u *upload) putInBucket(ctx context.Context) (objects.Info, error) {
 // putBody announces the version, writes and syncs the body, and then commits. After a crash in
 // between, the announcement leads the sweep to the body.
 func (u *upload) putBody(ctx context.Context) (objects.Info, error) {
-	room, err := u.b.roomFor(ctx, u.key)
-	if err != nil {
-		return objects.Info{}, err
-	}
-	if u.src.Announced() > room {
-		return objects.Info{}, u.b.bucketFull()
-	}
-	if err := u.b.reserve(ctx, roomForParts, rowOverhead, 0); err != nil {
-		return objects.Info{}, err
-	}
-
-	err = u.b.withRetries(ctx, "announce", func(ctx context.Context) error {
-		_, err := u.b.stmt.begin.ExecContext(ctx, u.version[:])
-		return err
-	})
+	room, err := u.b.beginBodies(ctx, u.src.Announced(), u)
 	if err != nil {
 		return objects.Info{}, err
 	}
 
 	var info objects.Info
-	sums, err := u.writeBody(ctx, room)
+	u.sums, err = u.writeBody(ctx, room)
 	if err == nil {
-		info, err = u.commitBody(ctx, sums)
+		info, err = u.commitBody(ctx)
 	}
 	if err != nil {
 		u.abandonBody(ctx, err)
@@ -68,25 +55,33 @@ func (u *upload) putBody(ctx context.Context) (objects.Info, error) {
 	return info, err
 }
 
+// beginBodies gives each upload an announced version, if size bytes fit in place of the first key.
+// It returns how many bytes fit.
+func (b *Backend) beginBodies(ctx context.Context, size int64, uploads ...*upload) (room int64, err error) {
+	room, err = b.roomFor(ctx, uploads[0].key)
+	if err != nil {
+		return 0, err
+	}
+	if size > room {
+		return 0, b.bucketFull()
+	}
+	if err := b.reserve(ctx, roomForParts, int64(len(uploads))*rowOverhead, 0); err != nil {
+		return 0, err
+	}
+
+	versions, err := b.announce(ctx, len(uploads))
+	for i, v := range versions {
+		uploads[i].version = v
+	}
+	return room, err
+}
+
 // writeBody returns the checksums of the body's blocks.
 func (u *upload) writeBody(ctx context.Context, room int64) ([]byte, error) {
 	source := &bodySource{ctx: ctx, upload: u, r: io.MultiReader(bytes.NewReader(u.buf), u.src), room: room, touched: time.Now()}
 
-	var err error
-	waitErr := u.b.awaitStore(ctx, func() error {
-		err = u.b.bucket.Store.Write(ctx, bodies.Name(u.version), source, u.src.Announced())
-		if source.begun {
-			return nil // the bytes cannot be read a second time
-		}
-		return err
-	})
-
-	switch {
-	case source.err != nil:
-		return nil, source.err
-	case waitErr != nil:
-		return nil, waitErr
-	case err != nil:
+	storeErr := u.sendBody(ctx, source, u.src.Announced(), func() bool { return source.begun })
+	if err := cmp.Or(source.err, storeErr); err != nil {
 		return nil, err
 	}
 
@@ -97,6 +92,18 @@ func (u *upload) writeBody(ctx context.Context, room int64) ([]byte, error) {
 		return nil, wire.Errorf(wire.CodeInternal, "the store has not taken the last %d bytes of %q", n, u.key)
 	}
 	return source.sums.Finish(), nil
+}
+
+// sendBody waits for an unavailable store, unless that has begun to read from r.
+func (u *upload) sendBody(ctx context.Context, r io.Reader, size int64, hasBegun func() bool) (err error) {
+	waitErr := u.b.awaitStore(ctx, func() error {
+		err = u.b.bucket.Store.Write(ctx, bodies.Name(u.version), r, size)
+		if hasBegun() {
+			return nil
+		}
+		return err
+	})
+	return cmp.Or(waitErr, err)
 }
 
 // bodySource is the object as a store reads it.
@@ -147,30 +154,53 @@ func (s *bodySource) touch() error {
 	})
 }
 
-func (u *upload) commitBody(ctx context.Context, sums []byte) (objects.Info, error) {
-	extents := slices.Collect(slices.Chunk(sums, extentSums))
+func (u *upload) commitBody(ctx context.Context) (objects.Info, error) {
 	m := u.meta()
-	m.chunks, m.chunkSize, m.crc = len(extents), extentSize, inBody
+	u.describeBody(&m)
 
-	info, err := u.b.commit(ctx, u.key, &m, u.opts, false, func(ctx context.Context, tx *sql.Tx) error {
-		if err := u.claim(tx.StmtContext(ctx, u.b.stmt.finish).ExecContext(ctx, u.version[:])); err != nil {
-			return err
+	outcome := u.b.insert(ctx, &insertion{key: u.key, body: u, meta: &m, ttl: u.opts.TTL}, u.opts.Condition)
+	if outcome != inserted {
+		if _, err := u.b.commit(ctx, u.key, &m, u.opts, outcome == maybeInserted, u.replaceWithBody(&m)); err != nil {
+			return objects.Info{}, err
 		}
+	}
 
-		put := tx.StmtContext(ctx, u.b.stmt.putChunk)
-		for n, sums := range extents {
-			if _, err := put.ExecContext(ctx, u.version[:], n, m.extentSum(n, sums), sums); err != nil {
-				return err
-			}
+	u.writeRecord(ctx, &m)
+	return m.info(u.key), nil
+}
+
+// extents returns the data of the body's rows in framedb_chunks.
+func (u *upload) extents() [][]byte { return slices.Collect(slices.Chunk(u.sums, extentSums)) }
+
+func (u *upload) describeBody(m *meta) {
+	m.version = u.version
+	m.chunks, m.chunkSize, m.crc = len(u.extents()), extentSize, inBody
+}
+
+func (u *upload) replaceWithBody(m *meta) func(context.Context, *sql.Tx) error {
+	return func(ctx context.Context, tx *sql.Tx) error {
+		if err := u.attachBody(ctx, tx, m); err != nil {
+			return err
 		}
 
 		_, err := tx.StmtContext(ctx, u.b.stmt.dropRow).ExecContext(ctx, string(u.key), len(u.key))
 		return err
-	})
-	if err == nil {
-		u.writeRecord(ctx, &m, sums)
 	}
-	return info, err
+}
+
+// attachBody replaces the body's announcement with its checksums.
+func (u *upload) attachBody(ctx context.Context, tx *sql.Tx, m *meta) error {
+	if err := u.claim(tx.StmtContext(ctx, u.b.stmt.finish).ExecContext(ctx, u.version[:])); err != nil {
+		return err
+	}
+
+	put := tx.StmtContext(ctx, u.b.stmt.putChunk)
+	for n, sums := range u.extents() {
+		if _, err := put.ExecContext(ctx, u.version[:], n, m.extentSum(n, sums), sums); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // abandonBody hands the body of a failed put to the next sweep.

@@ -12,7 +12,7 @@ const recordTimeout = 5 * time.Second
 
 // writeRecord follows the commit of a body. A failure does not fail the put, because the object is
 // stored, and the bucket's owner writes missing records.
-func (u *upload) writeRecord(ctx context.Context, m *meta, sums []byte) {
+func (u *upload) writeRecord(ctx context.Context, m *meta) {
 	recorder := u.b.bucket.Recorder
 	if recorder == nil {
 		return
@@ -21,7 +21,7 @@ func (u *upload) writeRecord(ctx context.Context, m *meta, sums []byte) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
 	defer cancel()
 
-	record := Record{isHidden: u.b.tables == hiddenTables, key: u.key, meta: *m, sums: sums}
+	record := Record{isHidden: u.b.tables == hiddenTables, key: u.key, meta: *m, sums: u.sums}
 	if err := recorder.WriteRecord(ctx, record.Name(), record.encode()); err != nil {
 		u.b.log.Warn("the record of an object will be written later", "bucket", u.b.bucket.ID, "key", u.key, "error", err)
 	}

@@ -23,14 +23,18 @@ func (c catalog) SwapAll(ctx context.Context, swaps []bodies.SmallSwap) error {
 
 // SwapAll is the method of bodies.Swapper, also for an instance that is not a bucket.
 func SwapAll(ctx context.Context, b *Backend, swaps []bodies.SmallSwap) error {
-	rows, err := rowsOfSwaps(ctx, swaps)
+	rows, err := b.rowsOfSwaps(ctx, swaps)
 	if err != nil || len(rows) == 0 {
 		return err
 	}
 
 	var size int64
+	var withBodies bodyBatch
 	for _, row := range rows {
-		size += row.meta.size + rowOverhead
+		size += int64(len(row.data)) + rowOverhead
+		if row.hasBody() {
+			withBodies = append(withBodies, row)
+		}
 	}
 	if size > int64(b.limits.Row) || b.mustSparePages() {
 		return errNotTogether
@@ -38,6 +42,11 @@ func SwapAll(ctx context.Context, b *Backend, swaps []bodies.SmallSwap) error {
 	if err := b.reserve(ctx, roomForRows, size, 0); err != nil {
 		return err
 	}
+
+	return b.commitWithBodies(ctx, withBodies, func() error { return b.commitSwaps(ctx, rows) })
+}
+
+func (b *Backend) commitSwaps(ctx context.Context, rows []*insertion) error {
 	if err := ctx.Err(); err != nil {
 		_, err = classify(err)
 		return err
@@ -58,23 +67,29 @@ func SwapAll(ctx context.Context, b *Backend, swaps []bodies.SmallSwap) error {
 }
 
 // rowsOfSwaps checks the swaps as a put does. It sorts them, so that all transactions lock keys in the same order.
-func rowsOfSwaps(ctx context.Context, swaps []bodies.SmallSwap) ([]*insertion, error) {
+func (b *Backend) rowsOfSwaps(ctx context.Context, swaps []bodies.SmallSwap) ([]*insertion, error) {
 	rows := make([]*insertion, len(swaps))
 	for i := range swaps {
 		s := &swaps[i]
-		if len(s.Data) > bodies.MaxInline {
+		needsBody := b.bucket != nil && len(s.Data) > bodies.MaxInline
+		if needsBody && s.Old != (bodies.Name{}) {
 			return nil, errNotTogether
 		}
 
-		m := &meta{version: newVersion(), crc: crc32.ChecksumIEEE(s.Data), swap: swapOf(s.SwapOptions), fixedExpiry: s.Expires}
+		m := &meta{version: newVersion(), swap: swapOf(s.SwapOptions), fixedExpiry: s.Expires}
 		m.present = clocks.PresentOf(ctx)
 		rows[i] = &insertion{key: s.Key, data: s.Data, meta: m}
 		if _, err := objects.New(describer{row: rows[i]}).Put(ctx, s.Key, bytes.NewReader(s.Data), s.PutOptions); err != nil {
 			return nil, err
 		}
 
-		if s.Data == nil {
+		switch {
+		case needsBody:
+			rows[i].data, rows[i].body = nil, &upload{b: b, key: s.Key, buf: s.Data}
+		case s.Data == nil:
 			rows[i].data = []byte{} // the driver would send NULL
+		default:
+			m.crc = crc32.ChecksumIEEE(s.Data)
 		}
 	}
 
@@ -140,10 +155,10 @@ func (b *Backend) swapRows(ctx context.Context, tx *sql.Tx, rows []*insertion) e
 	if err := b.lockDataRows(ctx, tx, replacing); err != nil {
 		return err
 	}
-	if err := b.writeRows(ctx, tx, replacing, true); err != nil {
+	if err := b.replaceRows(ctx, tx, replacing); err != nil {
 		return err
 	}
-	if err := b.writeRows(ctx, tx, fresh, false); isDuplicate(err) {
+	if err := b.insertObjects(ctx, tx, fresh); isDuplicate(err) {
 		return errNotTogether
 	} else if err != nil {
 		return err
@@ -217,19 +232,8 @@ func (b *Backend) lockDataRows(ctx context.Context, tx *sql.Tx, rows []*insertio
 	return nil
 }
 
-func (b *Backend) writeRows(ctx context.Context, tx *sql.Tx, rows []*insertion, replace bool) error {
-	if len(rows) == 0 {
-		return nil
-	}
-
-	var metas, data []any
-	for _, row := range rows {
-		metas = append(metas, []byte(row.key), row.meta.version[:], row.meta.expires, row.meta.encode())
-		data = append(data, string(row.key), row.data)
-	}
-	if !replace {
-		return b.insertInto(ctx, tx, len(rows), metas, data)
-	}
+func (b *Backend) replaceRows(ctx context.Context, tx *sql.Tx, rows []*insertion) error {
+	metas, data := valuesOf(rows)
 
 	replaceMetas := func(n int) string { return insertMetas(n) + b.dialect.orReplace("version", "expires", "meta") }
 	if err := b.insertMany(ctx, tx, replaceMetas, metaColumns, metas); err != nil {

@@ -45,7 +45,10 @@ func (b *Backend) commit(ctx context.Context, key objects.Key, m *meta, opts obj
 		}
 		before = h.version
 		b.inserts.replacing.Store(h.exists())
-		return h.replace(ctx, m, opts, store)
+		if err := h.replace(ctx, m, opts, store); err != nil {
+			return err
+		}
+		return b.account(ctx, tx, m.size-h.size)
 	})
 	if err != nil {
 		return objects.Info{}, err
@@ -69,6 +72,7 @@ func (b *Backend) lockKey(ctx context.Context, tx *sql.Tx, key objects.Key) (*lo
 	return h, nil
 }
 
+// replace leaves the count of bytes to its caller.
 func (h *lockedKey) replace(ctx context.Context, m *meta, opts objects.PutOptions, store func(context.Context, *sql.Tx) error) error {
 	if err := h.check(ctx, opts.Condition); err != nil {
 		return err
@@ -95,7 +99,7 @@ func (h *lockedKey) replace(ctx context.Context, m *meta, opts objects.PutOption
 	} else if n == 0 {
 		return h.collisionError(ctx)
 	}
-	return h.b.account(ctx, h.tx, m.size-h.size)
+	return nil
 }
 
 // collisionError returns an error that names the row with which the key collides. The error rolls

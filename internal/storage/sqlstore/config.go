@@ -15,6 +15,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/buffers"
 	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/storage/groupcommit"
 	"github.com/framedb/framedb/internal/storage/sqlconn"
 	"github.com/framedb/framedb/internal/storage/tikv"
 )
@@ -153,10 +154,13 @@ type server struct {
 	waitLimit time.Duration
 	log       *slog.Logger
 	bufs      buffers.Pool
+	largeRows sync.Pool // see keepRow
 	clock     clock
 	room      room
 	volumes   tikv.Meter              // replaces room on TiKV
 	hidden    atomic.Pointer[Backend] // nil until its first use
+
+	announcements groupcommit.Queue[[]version]
 
 	answerLimit time.Duration // answerTimeout, unless a test shortens it
 }
@@ -201,6 +205,7 @@ func newBackend(cfg Config) *Backend {
 	db.SetConnMaxLifetime(connLifetime)
 	b := &Backend{server: &server{db: db, exclusive: cfg.Exclusive, waitLimit: cfg.Patience, log: cfg.Logger}, tables: visibleTables}
 	b.answerLimit, b.dialect = answerTimeout, serverDialect()
+	b.largeRows.New = newLargeRow
 	if cfg.embedded != nil {
 		b.embedded, b.dialect = cfg.embedded, sqliteDialect()
 	}

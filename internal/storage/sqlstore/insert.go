@@ -21,8 +21,8 @@ const (
 	maxSharedInserts = 2
 )
 
-// inserter stores rows under new keys with two plain INSERTs, and lets concurrent puts share
-// the transaction. It has no goroutine: one of the waiting puts runs the transaction for all.
+// inserter stores objects under new keys, rows with two plain INSERTs, and lets concurrent
+// puts share the transaction. It has no goroutine: one of the waiting puts runs it for all.
 // It tries once, and leaves every failure to commit.
 type inserter struct {
 	// replacing is set if the latest commit found its key in use. Inserts are then not tried,
@@ -38,12 +38,23 @@ type inserter struct {
 type insertion struct {
 	key  objects.Key
 	data []byte
+	body *upload // replaces data if it is not nil
 	meta *meta
 	ttl  time.Duration
 
 	// batch gets one value: the batch that the caller must run, or nil once outcome is set.
 	batch   chan []*insertion
 	outcome outcome
+}
+
+func (in *insertion) hasBody() bool { return in.body != nil }
+
+// size returns how many bytes the object adds to a transaction.
+func (in *insertion) size() int {
+	if in.hasBody() {
+		return len(in.body.sums)
+	}
+	return len(in.data)
 }
 
 type outcome int
@@ -60,7 +71,7 @@ func (b *Backend) insert(ctx context.Context, in *insertion, cond objects.Condit
 		return notInserted
 	}
 	limit := min(sharedBytes, b.limits.Row)
-	if len(in.data) > limit/4 {
+	if in.size() > limit/4 {
 		return b.insertAll(ctx, []*insertion{in})
 	}
 	batch := b.inserts.enter(ctx, in)
@@ -105,8 +116,8 @@ func (ins *inserter) leave(batch []*insertion, result outcome, limit int) {
 	ins.mu.Lock()
 	defer ins.mu.Unlock()
 	n := 0
-	for ; n < min(len(ins.waiting), sharedObjects) && len(ins.waiting[n].data) <= limit; n++ {
-		limit -= len(ins.waiting[n].data)
+	for ; n < min(len(ins.waiting), sharedObjects) && ins.waiting[n].size() <= limit; n++ {
+		limit -= ins.waiting[n].size()
 	}
 	if n == 0 {
 		ins.running--
@@ -127,13 +138,10 @@ func (b *Backend) insertAll(ctx context.Context, batch []*insertion) outcome {
 	}
 	// All transactions lock keys in the same order, so they cannot deadlock.
 	slices.SortFunc(batch, func(a, b *insertion) int { return strings.Compare(string(a.key), string(b.key)) })
-	var metas, rows []any
 	var added int64
 	for _, in := range batch {
 		added += in.meta.size
 		b.clock.stamp(in.meta, now, in.ttl)
-		metas = append(metas, []byte(in.key), in.meta.version[:], in.meta.expires, in.meta.encode())
-		rows = append(rows, string(in.key), in.data)
 	}
 	tx, err := b.db.BeginTx(ctx, nil)
 	if err != nil {
@@ -142,7 +150,7 @@ func (b *Backend) insertAll(ctx context.Context, batch []*insertion) outcome {
 	// Watching a context costs the driver two goroutine switches per statement. The
 	// connection's timeouts bound these statements, as they bound COMMIT.
 	unwatched := context.WithoutCancel(ctx)
-	err = b.insertInto(unwatched, tx, len(batch), metas, rows)
+	err = b.insertObjects(unwatched, tx, batch)
 	if err == nil {
 		err = b.account(unwatched, tx, added)
 	}
@@ -157,6 +165,52 @@ func (b *Backend) insertAll(ctx context.Context, batch []*insertion) outcome {
 		return maybeInserted
 	}
 	return notInserted
+}
+
+// insertObjects fails if one of the keys is in use.
+func (b *Backend) insertObjects(ctx context.Context, tx *sql.Tx, batch []*insertion) error {
+	metas, rows := valuesOf(batch)
+	if err := b.insertInto(ctx, tx, len(rows)/rowColumns, metas, rows); err != nil {
+		return err
+	}
+
+	// Bodies come last. They lock gaps in data_table, into which another transaction may want to insert.
+	for _, in := range batch {
+		if !in.hasBody() {
+			continue
+		}
+		if err := b.insertBody(ctx, tx, in); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// insertBody takes the body's time while its key is locked, because a rebuild orders a key's records by their times.
+func (b *Backend) insertBody(ctx context.Context, tx *sql.Tx, in *insertion) error {
+	locked, err := b.lockKey(ctx, tx, in.key)
+	if err != nil {
+		return err
+	}
+	if locked.exists() {
+		return errNotTogether
+	}
+
+	opts := objects.PutOptions{TTL: in.ttl, Condition: objects.Condition{IfAbsent: true}}
+	return locked.replace(ctx, in.meta, opts, func(ctx context.Context, tx *sql.Tx) error {
+		return in.body.attachBody(ctx, tx, in.meta)
+	})
+}
+
+// valuesOf returns the arguments of insertMetas and insertRows for the objects without a body.
+func valuesOf(batch []*insertion) (metas, rows []any) {
+	for _, in := range batch {
+		if !in.hasBody() {
+			metas = append(metas, []byte(in.key), in.meta.version[:], in.meta.expires, in.meta.encode())
+			rows = append(rows, string(in.key), in.data)
+		}
+	}
+	return metas, rows
 }
 
 func (b *Backend) insertInto(ctx context.Context, tx *sql.Tx, n int, metas, rows []any) (err error) {

@@ -58,6 +58,7 @@ type upload struct {
 	buf    []byte          // bytes that were read and not stored yet, at most a batch
 	ended  bool            // src has ended
 	chunks int             // parts that were stored
+	sums   []byte          // of the blocks of a written body
 }
 
 // firstBuffer is the size of the first buffer of an upload whose size is unknown.

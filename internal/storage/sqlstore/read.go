@@ -92,16 +92,30 @@ func (b *Backend) readRow(ctx context.Context, key objects.Key) (f lookupResult,
 	return f, b.noteDamage(ctx, key, version{}, err)
 }
 
-// maxPooledRow is the size above which a pooled buffer would exceed objects.MaxBuffered.
+// maxPooledRow is the size above which a buffer of the common pool would exceed objects.MaxBuffered.
 const maxPooledRow = 4 << 20
 
-// keepRow copies data into a buffer. The caller returns pooled, which may be nil, to the pool.
+// keepRow copies data into a buffer. The caller passes pooled, which may be nil, to releaseRow.
 func (b *Backend) keepRow(data []byte) (kept []byte, pooled *buffers.Buffer) {
-	if len(data) > maxPooledRow {
+	switch {
+	case len(data) > objects.MaxBuffered: // another program's row
 		return bytes.Clone(data), nil
+	case len(data) > maxPooledRow:
+		pooled = b.largeRows.Get().(*buffers.Buffer)
+	default:
+		pooled = b.bufs.Get(len(data))
 	}
-	pooled = b.bufs.Get(len(data))
 	return append(pooled.Bytes[:0], data...), pooled
+}
+
+func newLargeRow() any { return &buffers.Buffer{Bytes: make([]byte, objects.MaxBuffered)} }
+
+func (b *Backend) releaseRow(pooled *buffers.Buffer) {
+	if pooled != nil && len(pooled.Bytes) == objects.MaxBuffered {
+		b.largeRows.Put(pooled)
+	} else {
+		b.bufs.Put(pooled)
+	}
 }
 
 // Stat compares the row's size and CRC-32, computed by the server, with the metadata. It
@@ -192,7 +206,7 @@ func (b *Backend) lookUpVersion(ctx context.Context, key objects.Key, evenFlawed
 			}
 			return &rowObject{b: b, buf: f.buf, info: f.meta.info(key), data: f.data}, nil
 		case f.meta.isCutOff(int64(len(f.data))):
-			b.bufs.Put(f.buf)
+			b.releaseRow(f.buf)
 			if f.meta.expired(f.now) {
 				return nil, notFound(key)
 			}
@@ -224,7 +238,7 @@ func (o *rowObject) Section(off, n int64) {
 	whole, size := o.buf, int64(len(o.data))
 	if o.data = o.data[off : off+n]; size > 512<<10 && n < size {
 		o.data, o.buf = o.b.keepRow(o.data)
-		o.b.bufs.Put(whole)
+		o.b.releaseRow(whole)
 	}
 }
 
@@ -238,7 +252,7 @@ func (o *rowObject) Next(context.Context) ([]byte, error) {
 }
 
 func (o *rowObject) Close() error {
-	o.b.bufs.Put(o.buf)
+	o.b.releaseRow(o.buf)
 	o.data, o.buf = nil, nil
 	return nil
 }

@@ -147,7 +147,7 @@ func (b *Backend) prepareAll(ctx context.Context) (statements, error) {
 		{&s.dropMeta, "DELETE FROM framedb_objects WHERE k = ?"},
 		{&s.newMeta, insertMetas(1)},
 		{&s.newRow, insertRows(1)},
-		{&s.begin, "INSERT INTO framedb_uploads (version, dead, touched) VALUES (?, 0, " + d.now + ")" + d.orReplace("touched")},
+		{&s.begin, b.beginUploads(1)},
 		{&s.touch, "UPDATE framedb_uploads SET touched = " + d.now + " WHERE version = ? AND dead = 0"},
 		{&s.finish, "DELETE FROM framedb_uploads WHERE version = ? AND dead = 0"},
 		{&s.retire, "INSERT INTO framedb_uploads (version, dead, touched) VALUES (?, 1, ?)" + d.orReplace("dead", "touched")},
