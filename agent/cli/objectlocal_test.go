@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -47,6 +48,11 @@ func TestObjectCopyTakesLocalPaths(t *testing.T) {
 		s.fails(command.ExitUsage, "begin a local path", "cp", "My clip.mp4", "mem/")
 		s.fails(command.ExitNotFound, `give "./testdata/"`, "cp", "testdata/", "mem/")
 		s.fails(command.ExitNotFound, "absent", "cat", "mem/one/a.bin", "mem/absent")
+
+		s.fails(command.ExitNotFound, "absent", "get", "mem/absent", to+"/unused/")
+		if _, err := os.Stat(filepath.Join(to, "unused")); err == nil {
+			t.Error("got a directory for a missing object, want none")
+		}
 	})
 }
 

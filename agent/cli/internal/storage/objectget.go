@@ -77,14 +77,6 @@ func getObject(ctx context.Context, s *command.Session, arg, file string) error 
 	case file == "-" && s.Terminal(s.Out):
 		return command.Usagef(s.Cmd, "an object is not written to a terminal: give a FILE, or print text with framedb object cat")
 	}
-	if strings.HasSuffix(file, "/") {
-		if err := destination.MakeDir(filepath.Clean(file), 0o755); err != nil {
-			return err
-		}
-	}
-	if st, err := os.Stat(file); err == nil && st.IsDir() {
-		file = filepath.Join(file, from.Base())
-	}
 	at, err := s.OpenObjects(ctx, from.ID)
 	if err != nil {
 		return err
@@ -93,11 +85,20 @@ func getObject(ctx context.Context, s *command.Session, arg, file string) error 
 		return getToStdout(ctx, s, at, objects.Key(from.Key))
 	}
 
-	to, err := s.FindDestination(file)
+	info, err := at.Stat(ctx, objects.Key(from.Key))
 	if err != nil {
 		return err
 	}
-	info, err := at.Stat(ctx, objects.Key(from.Key))
+
+	if strings.HasSuffix(file, "/") {
+		if err := destination.MakeDir(filepath.Clean(file), 0o755); err != nil {
+			return err
+		}
+	}
+	if st, err := os.Stat(file); err == nil && st.IsDir() {
+		file = filepath.Join(file, from.Base())
+	}
+	to, err := s.FindDestination(file)
 	if err != nil {
 		return err
 	}
