@@ -139,6 +139,7 @@ releases:
 
 .PHONY: test-tools
 test-tools: setup
+	@deploy/dev/require.sh git git
 	@deploy/dev/require.sh chromium chromium
 	@deploy/dev/require.sh ip iproute2
 	@deploy/dev/require.sh mkfs.ext4 e2fsprogs

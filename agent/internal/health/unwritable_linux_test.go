@@ -11,6 +11,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/buckets"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // mountPrivately returns a tmpfs that lives in the mount namespace of a child, which has run script in it.
@@ -42,6 +43,7 @@ func mountPrivately(t *testing.T, options, script string) string {
 }
 
 func TestBucketOnAnUnwritableDiskIsAFinding(t *testing.T) {
+	tiertest.Slow(t) // `make test` must pass where users cannot create namespaces, as in a container
 	t.Parallel()
 	p := &wire.PersistentInstance{ID: "corpus"}
 	p.Bodies = &wire.Bodies{Node: "n1", Identity: "0123456789abcdef"}
