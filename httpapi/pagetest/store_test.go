@@ -38,7 +38,7 @@ func startStore(t *testing.T) *storeFixture {
 	}
 	d.StartReady()
 
-	s.post("v1/clusters?wait=3m", `{"name":"alpha","node_tag":"node-1","replicas":3,"quorum":2,"max_memory":67108864}`)
+	s.post("v1/clusters?wait=3m", `{"name":"alpha","node_tag":"node-1","replicas":3,"quorum":2,"across_nodes":true,"max_memory":67108864}`)
 	s.post("v1/buckets?wait=3m", `{"name":"archive","node":"n2","size":"1Gi"}`)
 	s.post("v1/sources/gate/mappings", `{"node_tag":"node-1"}`)
 	polltest.Eventually(t, d.CatchUp)
@@ -108,12 +108,14 @@ func (s *storeFixture) readOverview() {
 	// Another agent counts the bytes of the bucket, and Redis those of the cluster.
 	for _, id := range []string{"archive", "alpha"} {
 		const written = "visible('.traffic .plot b')[0]?.textContent"
+		const read = "visible('.traffic .plot b')[1]?.textContent"
 		s.waitUntil("nothing is written", "Number("+written+") === 0")
 		if !eventually(func() bool {
 			s.admins[1].mustRequest("PUT", "v1/framedbs/"+id+"/objects/big", "", strings.Repeat("x", 1<<20))
-			return s.eval("Number("+written+") > 0") == true
+			s.admins[1].mustRequest("GET", "v1/framedbs/"+id+"/objects/big", "", "")
+			return s.eval("Number("+written+") > 0 && Number("+read+") > 0") == true
 		}) {
-			s.t.Fatalf("got no written bytes during puts into %s, want some", id)
+			s.t.Fatalf("got no bytes during puts and gets of %s, want some", id)
 		}
 	}
 
