@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"bytes"
 	"io"
 	"maps"
 
@@ -43,8 +44,40 @@ func (s *Source) Read(p []byte) (int, error) {
 		return 0, s.err
 	}
 	n, err := s.r.Read(p)
+	return s.count(p[:n], err)
+}
+
+// ReadInPlace reads a whole object of 1 to limit bytes without a copy, if its reader is a *bytes.Reader.
+// Otherwise it reads nothing, and returns nil. The backend must not change the bytes, or use them after Put.
+//
+// Errors: those of Read, except io.EOF.
+func (s *Source) ReadInPlace(limit int) ([]byte, error) {
+	r, isInMemory := s.r.(*bytes.Reader)
+	if !isInMemory || s.n > 0 || r.Len() == 0 || r.Len() > limit {
+		return nil, nil
+	}
+
+	var data borrowed
+	r.WriteTo(&data) // passes the reader's own slice in one call
+	if _, err := s.count(data, io.EOF); err != io.EOF {
+		return nil, err
+	}
+	return data, nil
+}
+
+// borrowed is a writer that keeps the slice that it is given.
+type borrowed []byte
+
+func (b *borrowed) Write(p []byte) (int, error) {
+	*b = p
+	return len(p), nil
+}
+
+// count checks what the caller's reader has returned.
+func (s *Source) count(data []byte, err error) (int, error) {
+	n := len(data)
 	s.n += int64(n)
-	s.hash.Write(p[:n])
+	s.hash.Write(data)
 	switch {
 	case s.n > MaxSize:
 		n, s.err = 0, tooLarge()

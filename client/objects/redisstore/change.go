@@ -26,6 +26,15 @@ type change struct {
 	wait   replicawait.Wait
 }
 
+// withTimeToSend gives a value of two blocks the time of two, so that it needs no faster network.
+func (c change) withTimeToSend(rdb *redis.Client) *redis.Client {
+	opts := rdb.Options()
+	if len(c.value) <= BlockSize || min(opts.ReadTimeout, opts.WriteTimeout) <= 0 {
+		return rdb
+	}
+	return rdb.WithTimeout(2 * max(opts.ReadTimeout, opts.WriteTimeout))
+}
+
 // run makes one attempt, and returns the script's answer.
 func (c change) run(ctx context.Context, to redis.Cmdable) ([]string, error) {
 	if len(c.value) > maxInScript {

@@ -19,6 +19,9 @@ import (
 	"github.com/framedb/framedb/internal/replication/replicawait"
 )
 
+// maxInPlace is the size of the largest object that is sent at once from the caller's memory.
+const maxInPlace = 2 * BlockSize
+
 // Put sends a single-block object with its commit. A larger object is first uploaded block
 // by block to expiring keys, which the commit makes permanent.
 func (b *Backend) Put(ctx context.Context, key objects.Key, src *objects.Source, opts objects.PutOptions) (objects.Info, error) {
@@ -26,6 +29,15 @@ func (b *Backend) Put(ctx context.Context, key objects.Key, src *objects.Source,
 		return objects.Info{}, err
 	}
 	u := &upload{b: b, key: key, src: src, opts: opts, version: newVersion()}
+	if data, err := src.ReadInPlace(int(min(maxInPlace, b.cfg.PartSize))); err != nil {
+		return objects.Info{}, fmt.Errorf("read the object: %w", err)
+	} else if data != nil {
+		for block := range slices.Chunk(data, BlockSize) {
+			u.addSums(block)
+		}
+		return u.commit(ctx, data)
+	}
+
 	size := src.Announced()
 	if size < 0 {
 		size = firstBuffer
@@ -105,7 +117,7 @@ func (u *upload) addSums(block []byte) {
 		return
 	}
 	sum := u.src.Sum()
-	if u.stored > 0 {
+	if u.src.Size() > int64(len(block)) {
 		sum = objects.SumOf(block)
 	}
 	u.sums = append(u.sums, sum[:]...)

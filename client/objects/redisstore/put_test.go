@@ -120,3 +120,33 @@ func TestProbeOfAPutIsTheOneThatRedisComputes(t *testing.T) {
 		}
 	}
 }
+
+func TestPutFromMemoryStoresWhatAStreamDoes(t *testing.T) {
+	t.Parallel()
+	ctx, rdb := t.Context(), redistest.Start(t).Client()
+
+	for _, partSize := range []int64{redisstore.BlockSize, 4 * redisstore.BlockSize} {
+		store := storeAt(t, rdb, redisstore.Config{PartSize: partSize})
+		describe := func(r io.Reader) []any {
+			rdb.ConfigResetStat(ctx)
+			if _, err := store.Put(ctx, "o", r, objects.PutOptions{}); err != nil {
+				t.Fatal(err)
+			}
+			fields := rdb.HMGet(ctx, "framedb:object:o", "size", "sum", "sums", "parts", "probe", "slices:0", "slices:1").Val()
+			return append(fields, objects.SumOf([]byte(rdb.Get(ctx, "o").Val())))
+		}
+
+		for _, size := range []int64{1, redisstore.BlockSize, redisstore.BlockSize + 1, 2 * redisstore.BlockSize, 2*redisstore.BlockSize + 1} {
+			data := random(size)
+			want, got := describe(bytes.NewBuffer(data)), describe(bytes.NewReader(data))
+			if !slices.Equal(got, want) {
+				t.Errorf("%d bytes: got %q, want %q", size, got, want)
+			}
+
+			isInBlocks := strings.Contains(rdb.Info(ctx, "commandstats").Val(), "cmdstat_setrange")
+			if want := size > min(partSize, 2*redisstore.BlockSize); isInBlocks != want {
+				t.Errorf("%d bytes: got an upload in blocks %v, want %v", size, isInBlocks, want)
+			}
+		}
+	}
+}

@@ -22,7 +22,7 @@ func waitingOf(master Master) Master {
 func (b *Backend) apply(ctx context.Context, c change) (answer []string, err error) {
 	if c.wait.Replicas == 0 {
 		err = b.once(ctx, b.cfg.Master, c.op, func(ctx context.Context, rdb *redis.Client) (err error) {
-			answer, err = c.run(ctx, rdb)
+			answer, err = c.run(ctx, c.withTimeToSend(rdb))
 			return err
 		})
 		return answer, err
@@ -30,7 +30,7 @@ func (b *Backend) apply(ctx context.Context, c change) (answer []string, err err
 
 	var confirmed int64
 	err = b.once(ctx, b.cfg.Waiting, c.op, func(ctx context.Context, rdb *redis.Client) (err error) {
-		conn := rdb.Conn()
+		conn := c.withTimeToSend(rdb).Conn()
 		defer conn.Close()
 
 		answer, err = c.run(ctx, conn)

@@ -66,6 +66,7 @@ func TestBodiesShareSyncs(t *testing.T) {
 		"after a lost commit":       testBodyIsCommittedAfterARollback,
 		"beside a rival":            testBodyOverwritesNoLaterVersion,
 		"over an expired object":    testBodyReplacesAnExpiredOne,
+		"in one announcement":       testPutsThatStartTogetherAreAnnounced,
 		"with exact times":          testBodyHasTheServersTime,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -162,6 +163,30 @@ func testBodyHasTheServersTime(t *testing.T, b faultyBucket) {
 	if info, err := b.putNew(t, "a"); err != nil || info.Modified.Before(earliest) {
 		t.Errorf("got the time %v and %v, want one after %v", info.Modified, err, earliest)
 	}
+}
+
+func testPutsThatStartTogetherAreAnnounced(t *testing.T, b faultyBucket) {
+	var started, puts sync.WaitGroup
+	started.Add(sharingPuts)
+	b.faults.set(func(f *faulty) {
+		f.before = func(o op) error {
+			if isAnnouncement(o) {
+				started.Wait()
+			}
+			return nil
+		}
+	})
+
+	for i := range sharingPuts {
+		puts.Go(func() {
+			started.Done()
+			if _, err := b.putNew(t, fmt.Sprint(i)); err != nil {
+				t.Errorf("put %d: %v", i, err)
+			}
+		})
+	}
+	puts.Wait()
+	b.wantBodies(t, sharingPuts)
 }
 
 func testAnnouncementIsNeverRepeated(t *testing.T, b faultyBucket) {

@@ -66,6 +66,13 @@ const firstBuffer = 64 << 10
 
 // fill reads from src until buf holds batch bytes or src ends.
 func (u *upload) fill(batch int) error {
+	if data, err := u.src.ReadInPlace(batch); err != nil {
+		return fmt.Errorf("read the object: %w", err)
+	} else if data != nil {
+		u.buf, u.ended = data, true
+		return nil
+	}
+
 	if u.pooled == nil {
 		size := u.src.Announced()
 		if size < 0 {
