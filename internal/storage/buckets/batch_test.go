@@ -105,6 +105,9 @@ func testFailedBatchLeavesNothing(t *testing.T, database *mysqltest.Server) {
 func testBodyReplacesARowWithoutMetadata(t *testing.T, database *mysqltest.Server) {
 	b := buckettest.New(t, database)
 	b.Write(t, "a", []byte("older"))
+	if got, _, err := b.ReadAll(t.Context(), "a", 9); err != nil || string(got) != "older" {
+		t.Errorf("got %q and %v, want the row", got, err)
+	}
 
 	noError(t, putNoise(t.Context(), b.Store, "a", bodySize))
 	wantNoise(t, b.Store, "a", bodySize)

@@ -44,24 +44,28 @@ func (b *Backend) statRow(ctx context.Context, key objects.Key) (lookupResult, e
 // readData reads the row's bytes and metadata, so a small read is one short statement. If
 // there is no row, it falls back to look.
 func (b *Backend) readData(ctx context.Context, key objects.Key) (lookupResult, error) {
+	// A bucket begins with the metadata, so that one statement also finds a body.
+	read := cmp.Or(b.stmt.readByMeta, b.stmt.read)
+
 	for range rereads {
-		f, err := b.readRow(ctx, key)
+		f, err := b.readRow(ctx, read, key)
 		if !errors.Is(err, sql.ErrNoRows) {
 			return f, err
 		}
 		if f, err = b.statRow(ctx, key); err != nil || !f.row.present {
 			return f, err
 		}
-		// The row was created between the two statements.
+		// The row was created between the two statements, or has no metadata.
+		read = b.stmt.read
 	}
 	return lookupResult{}, wire.Errorf(wire.CodeConflict, "the object %q keeps being created and deleted; retry later", key)
 }
 
-// readRow returns sql.ErrNoRows if there is no row. It copies the bytes,
+// readRow returns sql.ErrNoRows if the statement finds nothing. It copies the bytes,
 // because the driver reuses its own.
-func (b *Backend) readRow(ctx context.Context, key objects.Key) (f lookupResult, err error) {
+func (b *Backend) readRow(ctx context.Context, read *sql.Stmt, key objects.Key) (f lookupResult, err error) {
 	err = b.withRetries(ctx, "read", func(ctx context.Context) error {
-		rows, err := b.stmt.read.QueryContext(ctx, string(key), string(key))
+		rows, err := read.QueryContext(ctx, string(key), string(key))
 		if err != nil {
 			return err
 		}
@@ -70,12 +74,14 @@ func (b *Backend) readRow(ctx context.Context, key objects.Key) (f lookupResult,
 			return cmp.Or(rows.Err(), sql.ErrNoRows)
 		}
 		var text, data sql.RawBytes
-		r := row{present: true}
-		if err := rows.Scan(&text, &data, &r.padded); err != nil {
+		var padded sql.NullBool // NULL without a row
+		if err := rows.Scan(&text, &data, &padded); err != nil {
 			return err
 		}
-		f = lookupResult{row: r}
-		f.data, f.buf = b.keepRow(data)
+		f = lookupResult{row: row{present: padded.Valid, padded: padded.Bool}}
+		if f.row.present {
+			f.data, f.buf = b.keepRow(data)
+		}
 		if f.meta, err = committedMeta(text); err != nil {
 			return err
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"fmt"
 	"strings"
 	"sync"
 	"time"
@@ -122,8 +123,11 @@ func (b *Backend) reserve(ctx context.Context, kind roomKind, n, following int64
 	if b.room.take(kind, n, following) {
 		return nil
 	}
-	column, lease := string(kind), max(n, roomLease)
-	res, err := b.db.ExecContext(ctx, "UPDATE framedb_room SET "+column+" = "+column+" - ? WHERE "+column+" >= ? AND "+b.roomIsCurrent(), lease, lease+following)
+
+	// Parameters would cost a further round trip, to prepare the statement.
+	const subtract = "UPDATE framedb_room SET %[1]s = %[1]s - %[2]d WHERE %[1]s >= %[3]d AND %[4]s"
+	lease := max(n, roomLease)
+	res, err := b.db.ExecContext(ctx, fmt.Sprintf(subtract, kind, lease, lease+following, b.roomIsCurrent()))
 	if affected(res, err) {
 		b.room.add(kind, lease-n)
 		return nil

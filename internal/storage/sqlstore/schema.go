@@ -119,7 +119,7 @@ type statements struct {
 	newMeta, newRow                *sql.Stmt // fail if the key exists
 	begin, touch, finish, retire   *sql.Stmt
 	putChunk, putChunks            *sql.Stmt // insert one part and chunkBatch parts, respectively
-	addUsage, usage                *sql.Stmt // nil unless the database is that of a bucket
+	readByMeta, addUsage, usage    *sql.Stmt // nil unless the database is that of a bucket
 }
 
 func (b *Backend) prepareAll(ctx context.Context) (statements, error) {
@@ -156,6 +156,7 @@ func (b *Backend) prepareAll(ctx context.Context) (statements, error) {
 	}
 	if b.bucket != nil {
 		all = append(all,
+			statement{&s.readByMeta, "SELECT m.meta, d.data, d." + isPadded + " FROM framedb_objects m LEFT JOIN data_table d ON d.`key` = ? WHERE m.k = ?"},
 			statement{&s.addUsage, "UPDATE framedb_usage SET bytes = bytes + ? WHERE slot = ?"},
 			statement{&s.usage, "SELECT CAST(COALESCE(SUM(bytes), 0) AS SIGNED) FROM framedb_usage WHERE slot < ?"})
 	}
@@ -181,7 +182,7 @@ func (b *Backend) putChunks(n int) string {
 func (s *statements) close() {
 	for _, stmt := range []*sql.Stmt{
 		s.read, s.stat, s.now, s.chunks, s.place, s.lock, s.lockRow, s.lockData, s.putRow, s.dropRow, s.setMeta, s.dropMeta,
-		s.begin, s.touch, s.finish, s.retire, s.putChunk, s.putChunks, s.newMeta, s.newRow, s.addUsage, s.usage,
+		s.begin, s.touch, s.finish, s.retire, s.putChunk, s.putChunks, s.newMeta, s.newRow, s.readByMeta, s.addUsage, s.usage,
 	} {
 		if stmt != nil {
 			stmt.Close()
