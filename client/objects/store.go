@@ -103,6 +103,7 @@ func (o PutOptions) validate() error {
 // Put stores the content of r under key, replacing any existing object. The object becomes
 // visible atomically, and the last of concurrent writers wins. An error from r is returned
 // wrapped and changes nothing. Put buffers at most 32 MiB.
+// The bytes of a *bytes.Reader must not change before Put returns.
 //
 // Errors besides those of Store: ErrPrecondition, ErrChecksum, ErrTooLarge (above MaxSize
 // or the database's limit), ErrConflict (the upload was idle for too long and was swept),

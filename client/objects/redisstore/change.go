@@ -26,7 +26,7 @@ type change struct {
 	wait   replicawait.Wait
 }
 
-// withTimeToSend gives a value of two blocks the time of two, so that it needs no faster network.
+// withTimeToSend doubles the timeouts for a value of two blocks, so that it needs no faster network.
 func (c change) withTimeToSend(rdb *redis.Client) *redis.Client {
 	opts := rdb.Options()
 	if len(c.value) <= BlockSize || min(opts.ReadTimeout, opts.WriteTimeout) <= 0 {

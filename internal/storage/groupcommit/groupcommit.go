@@ -1,4 +1,4 @@
-// Package groupcommit lets concurrent writers share a sync. Nobody waits for company: the first writer
+// Package groupcommit lets concurrent writers share a sync. It adds no delay: the first writer
 // syncs at once, and all who arrive meanwhile share the next sync.
 package groupcommit
 

@@ -136,7 +136,7 @@ func (b *Backend) insertAll(ctx context.Context, batch []*insertion) outcome {
 	if err != nil {
 		return notInserted
 	}
-	// All transactions lock keys in the same order, so they cannot deadlock.
+	// The order prevents deadlocks, unless a key is a row in one batch and a body in another. commit then retries.
 	slices.SortFunc(batch, func(a, b *insertion) int { return strings.Compare(string(a.key), string(b.key)) })
 	var added int64
 	for _, in := range batch {
