@@ -150,3 +150,15 @@ func TestPutFromMemoryStoresWhatAStreamDoes(t *testing.T) {
 		}
 	}
 }
+
+func TestUploadTakesAPartThatBeginsWithZeros(t *testing.T) {
+	t.Parallel()
+	const partSize = 2 * redisstore.BlockSize
+	store := storeAt(t, redistest.Start(t).Client(), redisstore.Config{PartSize: partSize})
+	data := slices.Concat(random(partSize), make([]byte, redisstore.BlockSize+1))
+
+	mustPut(t, store, "o", data, objects.PutOptions{})
+	if got, _, err := store.ReadAll(t.Context(), "o", 2*partSize); err != nil || !bytes.Equal(got, data) {
+		t.Errorf("got %d bytes and %v, want the %d that were put", len(got), err, len(data))
+	}
+}

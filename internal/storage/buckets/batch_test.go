@@ -80,6 +80,9 @@ func testFailedBatchLeavesNothing(t *testing.T, database *mysqltest.Server) {
 		return write()
 	}
 	wantFailure("a lost answer of the store", mixedBatch(), wire.CodeUnavailable)
+	if writes.Load() != 2 {
+		t.Errorf("got %d writes of two bodies, want none repeated after it has begun", writes.Load())
+	}
 
 	giveUp := sync.OnceFunc(func() {
 		age(t, b, time.Hour)
