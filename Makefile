@@ -111,9 +111,10 @@ test-system: test-tools ## Run the slow tests of Go and Python, the other system
 	@deploy/dev/parts.sh python-agent test-go-system+python-slow test-sqlite
 
 # Kubernetes' probes time out beside other tests, so only builds run beside it.
+# The models with the race detector keep two cores busy, so they run alone too.
 .PHONY: test-wide
 test-wide: test-tools sandbox ## Run what the gate leaves out: all tests on Kubernetes, all slow Go tests with the race detector, the older releases, the oldest Python, the newest ffmpeg and MinIO (as e2e)
-	@KEEP_GOING=1 deploy/dev/parts.sh python-agent e2e+idle:releases test-go-wide+python-oldest+test-ffmpeg test-minio
+	@KEEP_GOING=1 deploy/dev/parts.sh python-agent e2e+idle:releases test-go-wide python-oldest+test-ffmpeg test-minio
 
 .PHONY: test-sqlite
 test-sqlite: setup ## Run the suites of objects, buckets, links, jobs and backups again, on SQLite
