@@ -52,6 +52,7 @@ func TestUploadNoticesEachLostBlock(t *testing.T) {
 	ctx, rdb := t.Context(), redistest.Start(t).Client()
 	size := int64(blocks*redisstore.BlockSize - 5)
 	data := slices.Clone(random(size))
+	clear(data[redisstore.BlockSize:][:100])
 	clear(data[2*redisstore.BlockSize-100:][:100])
 
 	for _, announced := range []*int64{nil, &size} {
