@@ -14,10 +14,12 @@ import (
 func TestCameraEndsItsSessionInOrder(t *testing.T) {
 	tiertest.Slow(t)
 	t.Parallel()
+
+	// Busy cores cannot scale 25 large frames a second. Only with its usual limits does the camera then decode fewer.
 	for name, c := range map[string]Camera{
 		"JPEG":        {},
 		"direct read": {Options: Options{Pixels: wire.PixelsBGR24, DirectRead: true}},
-		"socket":      {Options: Options{Pixels: wire.PixelsBGR24, Sizes: []string{"1280x720"}}},
+		"socket":      {Options: Options{Pixels: wire.PixelsBGR24, Sizes: []string{"1280x720"}}, patience: defaultPatience()},
 		"record only": {RecordOnly: true},
 		"relay":       {},
 		"read ahead":  {Record: func() Recording { return segmentDir(t.TempDir()) }},
