@@ -258,3 +258,10 @@ func testInstanceTakesLargeRowsTogether(t *testing.T, dsn string) {
 		}
 	}
 }
+
+func wantSuccess(t *testing.T, errs ...error) {
+	t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -4,7 +4,6 @@ package sqlstore_test
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -56,13 +55,6 @@ func checkManyRows(t *testing.T, cases ...manyRows) {
 				check(t, sqlstore.Server{Socket: login.Addr, User: login.User, Database: login.DBName})
 			})
 		}
-	}
-}
-
-func wantSuccess(t *testing.T, errs ...error) {
-	t.Helper()
-	if err := errors.Join(errs...); err != nil {
-		t.Fatal(err)
 	}
 }
 
