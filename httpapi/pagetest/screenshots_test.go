@@ -48,7 +48,7 @@ func TestScreenshotOfTheDetector(t *testing.T) {
 	b := open(t, 1140, 400, "--hide-scrollbars")
 
 	b.visit(url)
-	b.waitForText("h2", "Buckets")
+	b.waitForText("h1", "Your jobs")
 	b.eval("location.hash = '#/jobs/" + os.Getenv("FRAMEDB_TEST_JOB") + "'")
 	b.waitUntil("each photo has a picture", "pictures('main') >= 4 && visible('main svg rect').length >= 4")
 	b.eval("scrollTo(0, scrollY + visible('h2').find((x) => said(x).startsWith('Results')).getBoundingClientRect().top - 76)")
