@@ -124,26 +124,45 @@ func (b *Backend) reserve(ctx context.Context, kind roomKind, n, following int64
 		return nil
 	}
 
-	// Parameters would cost a further round trip, to prepare the statement.
-	const subtract = "UPDATE framedb_room SET %[1]s = %[1]s - %[2]d WHERE %[1]s >= %[3]d AND %[4]s"
 	lease := max(n, roomLease)
-	res, err := b.db.ExecContext(ctx, fmt.Sprintf(subtract, kind, lease, lease+following, b.roomIsCurrent()))
-	if affected(res, err) {
+	isTaken, err := b.subtractRoom(ctx, kind, lease, lease+following)
+	switch {
+	case isTaken:
 		b.room.add(kind, lease-n)
-		return nil
-	}
-	if err == nil {
-		res, err = b.db.ExecContext(ctx, "UPDATE framedb_room SET refused = "+b.dialect.now+" WHERE "+b.roomIsCurrent())
-	}
-	if affected(res, err) {
+	case err == nil:
+		// This only makes the sweep free space sooner, so its failure does not matter.
+		b.db.ExecContext(ctx, "UPDATE framedb_room SET refused = "+b.dialect.now+" WHERE "+b.roomIsCurrent())
 		return b.limits.diskFull(b.whyFull(ctx))
-	}
-	if err == nil || noSuchTable(err) {
+	case errors.Is(err, sql.ErrNoRows) || noSuchTable(err):
 		b.room.mu.Lock()
 		defer b.room.mu.Unlock()
 		b.room.unlimited = time.Now().Add(unlimitedTTL)
 	}
 	return nil
+}
+
+// subtractRoom takes n bytes from framedb_room if it has at least the needed bytes.
+// It returns sql.ErrNoRows if the table has no current row.
+func (b *Backend) subtractRoom(ctx context.Context, kind roomKind, n, needed int64) (isTaken bool, err error) {
+	// Parameters would cost a further round trip, to prepare the statement.
+	subtract := fmt.Sprintf("UPDATE framedb_room SET %[1]s = %[1]s - %[2]d WHERE %[1]s >= %[3]d AND %[4]s", kind, n, needed, b.roomIsCurrent())
+
+	// The loop repeats only if SetRoom has added room between its two statements.
+	for {
+		res, err := b.db.ExecContext(ctx, subtract)
+		if err != nil {
+			return false, err
+		}
+		if changed, err := res.RowsAffected(); err != nil || changed > 0 {
+			return changed > 0, err
+		}
+
+		var left int64
+		err = b.db.QueryRowContext(ctx, "SELECT "+string(kind)+" FROM framedb_room WHERE "+b.roomIsCurrent()).Scan(&left)
+		if err != nil || left < needed {
+			return false, err
+		}
+	}
 }
 
 // diskFull returns the error for a put beyond the room that SetRoom has given.
@@ -153,14 +172,6 @@ func (l Limits) diskFull(why string) error {
 		remedy = "TiDB's embedded store never frees the space of deleted objects, so enlarge the disk, or move to an instance on MariaDB with framedb object cp"
 	}
 	return wire.Errorf(wire.CodeDiskFull, "the database's disk is full, apart from the agent's storage_min_free: %s", remedy)
-}
-
-func affected(res sql.Result, err error) bool {
-	if err != nil {
-		return false
-	}
-	n, err := res.RowsAffected()
-	return err == nil && n > 0
 }
 
 // take reports whether n bytes can be written without asking the database.

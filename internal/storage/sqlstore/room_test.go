@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/framedb/framedb/client/objects"
@@ -57,4 +58,53 @@ func TestQuotaLimitsPuts(t *testing.T) {
 		setRoom(0)
 		return errors.Join(put("small", 1), put("large", large))
 	})
+}
+
+func mustSetRoom(t *testing.T, b *sqlstore.Backend, free int64) {
+	t.Helper()
+	if _, err := b.SetRoom(t.Context(), sqlstore.Disk{Free: free}); err != nil {
+		t.Error(err)
+	}
+}
+
+func putZeros(t *testing.T, store *objects.Store, size int) error {
+	_, err := store.Put(t.Context(), "zeros", bytes.NewReader(make([]byte, size)), objects.PutOptions{})
+	return err
+}
+
+func TestRoomThatIsSetDuringAPutAppliesToIt(t *testing.T) {
+	t.Parallel()
+	server := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0")
+
+	for name, removeRoom := range map[string]string{
+		"after a restart":   "DELETE FROM framedb_room",
+		"after a full disk": "UPDATE framedb_room SET for_rows = 0, for_parts = 0",
+	} {
+		t.Run(name, func(t *testing.T) {
+			const room = 1 << 20
+			dsn := server.Database()
+			agent := open(t, dsn, sqlstore.Config{})
+			mustSetRoom(t, agent, room)
+			if _, err := plain(t, dsn).ExecContext(t.Context(), removeRoom); err != nil {
+				t.Fatal(err)
+			}
+
+			setRoom := sync.OnceFunc(func() { mustSetRoom(t, agent, room) })
+			f := newFaulty(t, dsn)
+			f.after = func(o op) bool {
+				if strings.HasPrefix(o.text, "UPDATE framedb_room") {
+					setRoom()
+				}
+				return false
+			}
+			store := objects.New(open(t, dsn, sqlstore.Config{Connector: f}))
+
+			if err := putZeros(t, store, room*2/3); err != nil {
+				t.Fatalf("got %v for a put within the room, want success", err)
+			}
+			if err := putZeros(t, store, room*2/3); !errors.Is(err, wire.ErrDiskFull) {
+				t.Errorf("got %v for a put beyond the room, want ErrDiskFull", err)
+			}
+		})
+	}
 }
