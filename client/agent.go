@@ -75,7 +75,13 @@ func (a *agents) parse(addr string) (*agent, error) {
 }
 
 func (a *agents) socketAgent(path string) *agent {
-	transport := newTransport(func(ctx context.Context, _, _ string) (net.Conn, error) { return dialSocket(ctx, path) })
+	transport := newTransport(func(ctx context.Context, _, _ string) (net.Conn, error) {
+		conn, err := dialSocket(ctx, path)
+		if err == nil && a.token == nil {
+			a.needsNoToken.Store(true)
+		}
+		return conn, err
+	})
 	return &agent{
 		addr: "unix://" + path, base: "http://agent", socket: path, http: a.token.Client(&http.Client{Transport: transport}),
 		anyFound: &a.anyFound,
@@ -134,13 +140,23 @@ var (
 //
 // An agent that would refuse the client for lack of a token counts as unreachable.
 func (ag *agent) ready(ctx context.Context) error {
-	if ag.needsNoToken != nil && ag.needsNoToken.Load() {
-		if _, err := ag.status(ctx); errors.Is(err, wire.ErrUnauthorized) && !isTransport(err) {
-			return &transportError{addr: ag.addr, err: errNoToken}
-		} else if isTransport(err) {
-			return err
-		}
+	// This comes first, because a concurrent probe of the socket may set needsNoToken meanwhile.
+	readyErr := ag.askReady(ctx)
+	if isTransport(readyErr) || ag.needsNoToken == nil || !ag.needsNoToken.Load() {
+		return readyErr
 	}
+
+	switch _, err := ag.status(ctx); {
+	case isTransport(err):
+		return err
+	case errors.Is(err, wire.ErrUnauthorized):
+		return &transportError{addr: ag.addr, err: errNoToken}
+	}
+	return readyErr
+}
+
+// askReady is ready without the check of the token.
+func (ag *agent) askReady(ctx context.Context) error {
 	res, err := ag.get(ctx, "/readyz")
 	if err != nil {
 		return err

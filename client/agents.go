@@ -42,8 +42,8 @@ type agents struct {
 	discover   bool
 	configured []*agent
 	home       personal.Home // empty unless the client uses the personal agent
-	// needsNoToken is set once a unix socket has served the client without a token. Other
-	// addresses may still require one.
+	// needsNoToken is set once a client without a token has connected to a unix socket, even if
+	// a busy agent has not answered there yet. Other addresses may still require a token.
 	needsNoToken atomic.Bool
 	// anyFound is set once an agent has been ready. From then on, the client waits for an agent
 	// instead of reporting the refusal of some other address.
@@ -187,9 +187,6 @@ func (a *agents) refreshLocked(ctx context.Context) {
 	defer func() {
 		if a.active.socket != "" {
 			a.own.Store(a.active)
-		}
-		if a.token == nil && a.active.socket != "" {
-			a.needsNoToken.Store(true)
 		}
 	}()
 	if a.discover {

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -23,6 +24,16 @@ import (
 // listenToo adds a unix socket that serves the password, and announces it in the status.
 func (f *fakeAgent) listenToo(t *testing.T) (socket string, stop func()) {
 	t.Helper()
+	mux := http.NewServeMux()
+	mux.Handle("/v1/credentials", ok(wire.Credentials{Password: "secret"}))
+	mux.Handle("/v1/status", f)
+
+	f.status.Socket, stop = serveOnSocket(t, mux)
+	return f.status.Socket, stop
+}
+
+func serveOnSocket(t *testing.T, handler http.Handler) (socket string, stop func()) {
+	t.Helper()
 	dir, err := os.MkdirTemp("", "f")
 	if err != nil {
 		t.Fatal(err)
@@ -33,11 +44,7 @@ func (f *fakeAgent) listenToo(t *testing.T) (socket string, stop func()) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.status.Socket = socket
-	mux := http.NewServeMux()
-	mux.Handle("/v1/credentials", ok(wire.Credentials{Password: "secret"}))
-	mux.Handle("/v1/status", f)
-	s := &httptest.Server{Listener: l, Config: &http.Server{Handler: mux}}
+	s := &httptest.Server{Listener: l, Config: &http.Server{Handler: handler}}
 	s.Start()
 	t.Cleanup(s.Close)
 	return socket, s.Close
@@ -89,6 +96,32 @@ func TestSocketIsFoundAfterAgentStart(t *testing.T) {
 	c := newClient(t, client.Config{Addrs: []string{s.URL}})
 	if p, err := c.Credentials(t.Context()); p != "secret" || err != nil {
 		t.Errorf("credentials: %q, %v", p, err)
+	}
+}
+
+func TestSlowSocketIsPreferredToAnAddressThatRequiresAToken(t *testing.T) {
+	t.Parallel()
+	refused := make(chan struct{})
+	noteRefusal := sync.OnceFunc(func() { close(refused) })
+	defer noteRefusal()
+
+	address := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/readyz" {
+			refuse(wire.CodeUnauthorized, 0)(w, r)
+			noteRefusal()
+		}
+	}))
+	t.Cleanup(address.Close)
+
+	f := newFakeAgent(t, ok(wire.Credentials{Password: "secret"}))
+	socket, _ := serveOnSocket(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		<-refused
+		f.ServeHTTP(w, r)
+	}))
+
+	c := newClient(t, client.Config{Addrs: []string{"unix://" + socket, address.URL}})
+	if password, err := c.Credentials(t.Context()); password != "secret" || err != nil {
+		t.Errorf("got %q and %v, want the socket's answer", password, err)
 	}
 }
 
