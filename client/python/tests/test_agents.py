@@ -115,11 +115,15 @@ def test_client_waits_beside_addresses_that_refuse_it(secured_agent: tuple[Agent
 
 
 @pytest.mark.usefixtures("real_limits")
-def test_client_waits_for_socket_of_starting_agent(secured_agent: tuple[Agent, Path]) -> None:
+@pytest.mark.parametrize("lacking", ["ca_file", "token"])
+def test_client_waits_for_socket_of_starting_agent(secured_agent: tuple[Agent, Path], lacking: str) -> None:
+    other, files = secured_agent
+    ca_file = None if lacking == "ca_file" else str(files / "ca")
+
     with tempfile.TemporaryDirectory() as folder, socket.socket(socket.AF_UNIX) as starting:
         starting.bind(f"{folder}/s")
         starting.listen()  # and does not answer yet
-        db = framedb.connect([f"unix://{folder}/s", secured_agent[0].tcp], retry_for=0)
+        db = framedb.connect([f"unix://{folder}/s", other.tcp], ca_file=ca_file, retry_for=0)
         with pytest.raises(framedb.UnavailableError):
             db.clusters()
 

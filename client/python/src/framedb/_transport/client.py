@@ -67,7 +67,7 @@ class Client:
         self._local: Agent | None = None
         self._active: Agent | None = None
         self._refresh_at = 0.0
-        self._needs_no_token = False  # a unix socket has served this client without one; other addresses may not
+        self._needs_no_token = False  # this client has reached a unix socket without one; addresses may need one
         self._found = False  # an agent was there, so this client waits for one instead of reporting other addresses
         self._has_explained_wait = False
         self._lock = threading.RLock()
@@ -220,7 +220,9 @@ class Client:
             except NoResponseError as e:
                 agent.failed_at = time.monotonic()
                 first_error = e if e.denied else first_error or e
-                self._found |= bool(agent.address.socket) and e.sent  # a starting agent listens before it answers
+                if agent.address.socket and e.sent:  # a starting or busy agent listens before it answers
+                    self._found = True
+                    self._needs_no_token |= not agent.token
                 continue
             except Error as e:
                 if is_transient(e) or e.code == "unavailable" or (self._found and _serves_status(agent)):
