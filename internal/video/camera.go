@@ -243,7 +243,10 @@ func (c *Camera) connect(ctx context.Context) (err error) {
 		}
 	}
 
-	packets := &packetClock{recording: recording, lag: in.lag, pace: &conn.pace, timesFrames: c.decoding().Keyframes && !in.stills && !c.copiesOnly()}
+	packets := &packetClock{
+		recording: recording, began: began, lag: in.lag, pace: &conn.pace,
+		timesFrames: c.decoding().Keyframes && !in.stills && !c.copiesOnly(),
+	}
 	if c.connected != nil {
 		c.connected(packets)
 	}

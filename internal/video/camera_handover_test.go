@@ -76,6 +76,7 @@ func TestHandoverLosesNothingWhileDecoderStandsStill(t *testing.T) {
 	noisy := videotest.Spec{Frames: frames, Width: 256, Height: 144, Filter: "noise=alls=30:allf=t", Args: []string{"-qp", "8"}}
 	server := videotest.NewCameraWith(t, videotest.Quirks{SmallBuffer: true}, noisy, "")
 	first, second := &cutDir{segmentDir: segmentDir(t.TempDir())}, &cutDir{segmentDir: segmentDir(t.TempDir())}
+	later := segmentDir(t.TempDir()) // a further ffmpeg would overwrite the second's files
 
 	// The decoder stands still, and the second connection does not start, until both are released.
 	var isHeld, wantsSecond atomic.Bool
@@ -94,15 +95,20 @@ func TestHandoverLosesNothingWhileDecoderStandsStill(t *testing.T) {
 			return true
 		}},
 		Record: func() Recording {
-			if recordings.Add(1) == 1 {
+			switch recordings.Add(1) {
+			case 1:
 				return first
+			case 2:
+				wantsSecond.Store(true)
+				<-released
+				return second
 			}
-			wantsSecond.Store(true)
-			<-released
-			return second
+			return later
 		},
 	})
-	w.await("")
+
+	// On busy cores, the decoder falls behind before its first frame.
+	polltest.Until(t, "the decoder works", polltest.Holds(func() bool { return len(w.events) > 0 || wantsSecond.Load() }))
 	isHeld.Store(true)
 	polltest.Until(t, "a second connection is wanted", polltest.Holds(wantsSecond.Load))
 
@@ -143,6 +149,7 @@ func recordedUpTo(t *testing.T, checksums string, end time.Time) (*packetClock, 
 		p.noteLine(packet{key: true, checksum: string(checksum), pts: int64(i)*ticksPerSecond + 1}, int64(i)*ticksPerSecond)
 	}
 	p.set(int64(len(checksums)-1)*ticksPerSecond+1, end, true, true)
+	p.began = p.timeOfLocked(0)
 	return p, dir
 }
 
@@ -257,6 +264,32 @@ func TestHandoverCutsNothingByUncertainTimes(t *testing.T) {
 	first.end(false)
 	if dir.isCut.Load() {
 		t.Error("got a cut, want all video kept")
+	}
+}
+
+// Video that has waited in the camera makes the times late, even those of an idle ffmpeg.
+func TestHandoverAllowsForLateTimes(t *testing.T) {
+	const late = 4 * maxSkew
+	now := time.Now()
+	for name, c := range map[string]struct {
+		late, lead             time.Duration // lead is how far the first seems to be beyond the second
+		isUncertain, hasExited bool
+		want                   bool
+	}{
+		"certain times":               {late: late, lead: late - time.Second},
+		"uncertain times":             {late: late, lead: late - time.Second, isUncertain: true},
+		"the first has failed":        {late: late, lead: late - time.Second, hasExited: true},
+		"it is beyond in any case":    {late: late, lead: late + time.Second, want: true},
+		"a slow clock has lost a day": {late: 24 * time.Hour, lead: handoverTime + time.Second, want: true},
+	} {
+		first, _ := recordedUpTo(t, "abcd", now.Add(c.lead))
+		first.began = first.began.Add(-c.late)
+		first.isCertain, first.hasExited = !c.isUncertain, c.hasExited
+		second, _ := recordedUpTo(t, "x", now)
+
+		if reaches, hasPassed := first.reaches(second), first.hasPassed(now); reaches != c.want || hasPassed != c.want {
+			t.Errorf("%s: got the second reached: %t, and passed: %t; want both %t", name, reaches, hasPassed, c.want)
+		}
 	}
 }
 
@@ -400,6 +433,18 @@ func TestHandoverIsSettledWhenFFmpegExits(t *testing.T) {
 	err = c.connect(ctx)
 	if !secondDir.hasEnded.Load() || !secondDir.hasVideo() {
 		t.Errorf("got an open or deleted second recording after %v, want it stored", err)
+	}
+}
+
+func TestPacketClockKnowsWhenItsConnectionBegan(t *testing.T) {
+	t.Parallel()
+	server := videotest.NewCamera(t, videotest.Spec{Frames: 25}, "")
+	var packets atomic.Pointer[packetClock]
+
+	before := time.Now()
+	f := watch(t, server.URL(), "", Camera{RecordOnly: true, connected: func(p *packetClock) { packets.CompareAndSwap(nil, p) }}).await("")
+	if began := packets.Load().began; began.Before(before) || began.After(f.arrival) {
+		t.Errorf("got %v, want a time between the camera's start, %v, and its first frame", began, before)
 	}
 }
 

@@ -182,6 +182,7 @@ func TestRecordingIsCutWhereSecondConnectionBegins(t *testing.T) {
 			p.noteLine(packet{key: true, checksum: string(checksum), pts: int64(i)*second + 1}, int64(i)*second)
 		}
 		p.set(int64(len(checksums)-1)*second+1, end, true, isCertain)
+		p.began = p.timeOfLocked(0)
 		return p
 	}
 

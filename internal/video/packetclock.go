@@ -17,6 +17,7 @@ import (
 // many of them as it would reorder frames.
 type packetClock struct {
 	recording Recording     // may be nil
+	began     time.Time     // before ffmpeg was started
 	lag       time.Duration // see feed
 	pace      *pace
 	// timesFrames says that frames take their times from here. Otherwise they have their own

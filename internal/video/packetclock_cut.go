@@ -87,7 +87,7 @@ func (p *packetClock) reaches(second *packetClock) bool {
 	// or no keyframe can follow.
 	margin := p.marginLocked()
 	if p.isCertain && p.hasExited {
-		margin = 0
+		margin = p.maxLatenessLocked()
 	}
 	if p.captured.Sub(at) < margin {
 		return false
@@ -105,9 +105,17 @@ func (p *packetClock) reaches(second *packetClock) bool {
 // marginLocked returns by how much the times must be beyond those of another connection to count as later.
 func (p *packetClock) marginLocked() time.Duration {
 	if p.isCertain {
-		return maxLag
+		return p.maxLatenessLocked() + maxLag
 	}
-	return maxSkew
+	return max(p.maxLatenessLocked()+maxLag, maxSkew)
+}
+
+// maxLatenessLocked returns by how much the times can be too late. An idle ffmpeg does not rule that
+// out, because video may wait in the camera. But live video begins no sooner than its connection.
+// The limit is for a camera whose slow clock has lost much time since then.
+func (p *packetClock) maxLatenessLocked() time.Duration {
+	lateness := p.timeOfLocked(0).Sub(p.began)
+	return min(max(lateness, 0), handoverTime)
 }
 
 // hasPassed reports whether the recording is clearly beyond a time of another connection.
