@@ -10,6 +10,7 @@ COMMAND runs last, while the agent and the page's jobs are still there.
 - A command that ends in "&" is a job, whose output is not compared. `wait` fails if a job has failed.
 - The width of spaces does not count, and neither do the values of VARIABLE. A line "..." stands for any lines.
 - Lines that begin with "waiting for" do not count, because they depend on which program was faster.
+  Neither does the progress that a job logs each minute, unless it tells of failures.
 
 Comments of the form `<!-- test: WORD ARGUMENT -->` steer the run. The first four apply to the next console fence.
 
@@ -57,6 +58,8 @@ VARIABLE = (
     r"\b(?:\d+(?:\.\d+)? ?(?:µs|ms|s|m|h))+\b",
     r"\bpid \d+",
 )
+
+DEPENDS_ON_SPEED = re.compile(r"waiting for |\S+ \[[#-]{20}\] (?!.* failed)")
 
 COMMENT_OR_FENCE = re.compile(r"^<!-- test: (\w+) ?(.*?) -->$|^```(\w*)\n((?:.*\n)*?)```$", re.MULTILINE)
 COMMAND_AND_OUTPUT = re.compile(r"^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ ).*\n)*)", re.MULTILINE)
@@ -127,7 +130,7 @@ def matches_json(shown: Any, got: Any, name: str = "") -> bool:
 def lines_of(text: str) -> list[str]:
     """Return the lines that count, with one space between their words."""
     lines = [" ".join(line.split()) for line in text.splitlines()]
-    return [line for line in lines if line and not line.startswith("waiting for ")]
+    return [line for line in lines if line and not DEPENDS_ON_SPEED.match(line)]
 
 
 def steps_of(page: str) -> Iterator[Step]:

@@ -81,6 +81,8 @@ def test_page_prints_what_it_shows(page: str) -> None:
         ("a\n...\nd", "a\nb\nc\nd", True),
         ("a\n...\nd", "a\nb", False),
         ("", "warning", False),
+        ("done", "cars [##########----------] 7 of 14 frames, 9s each, 1m03s left\ndone", True),
+        ("", "cars [##########----------] 6 of 14 frames, 1 failed", False),
     ],
 )
 def test_comparison_ignores_only_what_varies(shown: str, output: str, accepted: bool) -> None:
