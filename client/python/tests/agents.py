@@ -130,16 +130,30 @@ class Agent:
         if self.process and self.process.poll() is not None:
             self.start()  # only a clean shutdown stops Redis
         self.end()
+        if self.process.returncode != 0:  # on busy cores, its time to stop the servers can run out
+            self._kill_servers()
+            eventually(lambda: not self._servers(), "the agent's servers do not end")
         self._reserved.close()
         shutil.rmtree(self.dir)
 
     def kill_redis(self) -> None:
         """Kill this agent's Redis servers. The agent restarts them without their data."""
+        self._kill_servers(b"redis-server")
+
+    def _kill_servers(self, name: bytes = b"") -> None:
+        for pid in self._servers(name):
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL)
+
+    def _servers(self, name: bytes = b"") -> list[int]:
+        """Return the processes whose command has this agent's directory, and a name."""
+        pids = []
         for process in Path("/proc").glob("[0-9]*"):
             with contextlib.suppress(OSError):
                 command = (process / "cmdline").read_bytes()
-                if b"redis-server" in command and bytes(self.dir) in command:
-                    os.kill(int(process.name), signal.SIGKILL)
+                if name in command and bytes(self.dir) in command:
+                    pids.append(int(process.name))
+        return pids
 
     def run(self, *command: str) -> str:
         """Run a command of the framedb program against the agent."""
