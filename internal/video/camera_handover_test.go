@@ -280,7 +280,7 @@ func TestHandoverAllowsForLateTimes(t *testing.T) {
 		"uncertain times":             {late: late, lead: late - time.Second, isUncertain: true},
 		"the first has failed":        {late: late, lead: late - time.Second, hasExited: true},
 		"it is beyond in any case":    {late: late, lead: late + time.Second, want: true},
-		"a slow clock has lost a day": {late: 24 * time.Hour, lead: handoverTime + time.Second, want: true},
+		"a slow clock has lost a day": {late: 24 * time.Hour, lead: latenessLimit + time.Second, want: true},
 	} {
 		first, _ := recordedUpTo(t, "abcd", now.Add(c.lead))
 		first.began = first.began.Add(-c.late)

@@ -2,8 +2,12 @@ package video
 
 import "time"
 
-// keptKeyframes is how many keyframes a packetClock remembers.
-const keptKeyframes = 256
+const (
+	// keptKeyframes is how many keyframes a packetClock remembers.
+	keptKeyframes = 256
+	// latenessLimit keeps a handover short if a camera's slow clock has lost minutes in a long connection.
+	latenessLimit = 30 * time.Second
+)
 
 // keyframe identifies a keyframe in two connections to one camera, whose timestamps differ.
 type keyframe struct {
@@ -112,10 +116,9 @@ func (p *packetClock) marginLocked() time.Duration {
 
 // maxLatenessLocked returns by how much the times can be too late. An idle ffmpeg does not rule that
 // out, because video may wait in the camera. But live video begins no sooner than its connection.
-// The limit is for a camera whose slow clock has lost much time since then.
 func (p *packetClock) maxLatenessLocked() time.Duration {
 	lateness := p.timeOfLocked(0).Sub(p.began)
-	return min(max(lateness, 0), handoverTime)
+	return min(max(lateness, 0), latenessLimit)
 }
 
 // hasPassed reports whether the recording is clearly beyond a time of another connection.
