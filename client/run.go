@@ -106,6 +106,7 @@ type Run struct {
 	request wire.UpdateRun // guarded by mu
 	state   wire.Run       // guarded by mu: the latest answer, with the highest Done
 	skipped int64          // guarded by mu: frames that were stored before the run
+	lost    int64          // guarded by mu: frames of request.Frames that Redis is known to lack
 }
 
 // Run starts a run of a source, and blocks until each awaited group has a consumer. The
@@ -333,6 +334,7 @@ func (r *Run) ask(wait time.Duration, amend func(*wire.UpdateRun)) (wire.Run, er
 
 	switch {
 	case err == nil:
+		r.noteLoss(in, now)
 		return now, r.note(now)
 	case wire.CodeOf(err) != wire.CodeUnknownField:
 		return now, err
@@ -404,6 +406,7 @@ func (r *Run) store(ctx context.Context, batch []ingest.Frame) ([]ingest.Result,
 	r.progress.settled.Lock()
 	defer r.progress.settled.Unlock()
 	pauses := newBackoff(runPutTimeout, maxPause)
+	var duplicates int64
 	for {
 		results, err := r.send(ctx, batch)
 		for _, result := range results {
@@ -413,14 +416,19 @@ func (r *Run) store(ctx context.Context, batch []ingest.Frame) ([]ingest.Result,
 			if result.Error != nil || result.Frame == "" {
 				break
 			}
-			r.count(batch[0], result)
+			if !r.count(batch[0], result) {
+				duplicates++
+			}
 			if r.opts.Progress != nil || r.opts.Finished != nil {
 				r.progress.names = append(r.progress.names, string(result.Frame))
 			}
 			batch = batch[1:]
 		}
 		if len(batch) == 0 {
-			return nil, nil
+			if err = r.countDuplicates(duplicates); err != nil {
+				r.stop(err)
+			}
+			return nil, err
 		}
 		if r.opts.Stalled != nil && isTemporary(err) && ctx.Err() == nil {
 			r.opts.Stalled(err)
@@ -444,23 +452,4 @@ func (r *Run) send(ctx context.Context, batch []ingest.Frame) ([]ingest.Result, 
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(closeTimeout, cancel) })()
 	return r.client.Ingest(sending, r.source, batch, IngestOptions{Level: r.opts.Level})
-}
-
-// count notes a stored frame. A duplicate with an ID of the run is one that a retry has found.
-func (r *Run) count(f ingest.Frame, result ingest.Result) {
-	result.Duplicate = result.Duplicate && !strings.HasPrefix(string(f.ID), string(r.framePrefix()))
-	r.mu.Lock()
-	if result.Duplicate {
-		r.skipped++
-	} else {
-		r.request.Frames++
-	}
-	r.mu.Unlock()
-	select {
-	case r.stored <- struct{}{}:
-	default:
-	}
-	if r.opts.Each != nil {
-		r.opts.Each(result)
-	}
 }

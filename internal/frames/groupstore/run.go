@@ -94,6 +94,8 @@ type RunReport struct {
 	// since it last saw their number change.
 	Stages   map[wire.SourceID]map[wire.GroupName]RunGroup `json:"stages"`
 	ChainAge int64                                         `json:"chain_age"`
+	// Announced counts the frames that the source has got since the run began.
+	Announced int64 `json:"announced"`
 	// Backlog counts the frames that the awaited groups have not acknowledged.
 	Backlog int64 `json:"backlog"`
 	// Window is how many such frames the run may have.

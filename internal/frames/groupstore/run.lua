@@ -223,6 +223,7 @@ local function run_report(run, stages, progress, former)
   local report = {
     begun = run.awaited ~= nil, over = run.over, failed = run.over and run.error ~= nil, error = run.error or run.missed, groups = groups,
     backlog = backlog_of(run), window = run.window, share = run.share and math.max(1, run.share - (run.added or 0)),
+    announced = run.first and announced(run.source) - run.first,
   }
   if run.over then
     report.given_up, report.missed = run.given_up, not run.accounted

@@ -25,7 +25,7 @@ var Library = newLibrary()
 
 func newLibrary() *redismaster.Library {
 	l := &redismaster.Library{
-		Name: "framedb_groups", Version: "12", Table: "callbacks",
+		Name: "framedb_groups", Version: "13", Table: "callbacks",
 		Script: framekeys.Script + groupScript + patternsScript + gapsScript + resultsScript + deliverScript + pushScript + timesScript + memberScript + skipScript + runEndScript + awaitedScript + jobScript + returnedScript + runPaceScript + runScript + sourceScript + moveScript + forwardScript + orderScript + planScript,
 		Functions: []redismaster.Function{FnAnnounce, fnJoin, FnAdopt, fnAwait, fnRevoke, fnAck, fnNack, fnForward, fnTendOrder, fnNoteTimes, fnTimes,
 			fnLeave, fnExpire, fnEnd, fnAssign, fnList, fnRelieve, fnSkip, fnGap,
@@ -39,7 +39,7 @@ func newLibrary() *redismaster.Library {
 	// Writers of these versions call two functions in their transaction, where they cannot load
 	// them. The cluster's owner would announce such a frame first, without its time, format and
 	// meta. A client that needs more replaces the stand-in with its own library.
-	for _, version := range []string{"7", "8", "9", "10", "11"} {
+	for _, version := range []string{"7", "8", "9", "10", "11", "12"} {
 		l.Former = append(l.Former, &redismaster.Library{Name: l.Name, Version: version, Table: l.Table, Script: l.Script, Functions: []redismaster.Function{FnAnnounce, FnAdopt}})
 	}
 	return l

@@ -229,7 +229,7 @@ func progressOf(reports []groupstore.RunReport) *wire.RunProgress {
 
 // describe sums up the reports of a run that has begun, or has ended before that.
 func (r *runCopies) describe(reports []groupstore.RunReport, stored int64) wire.Run {
-	run := wire.Run{State: wire.RunEnded, Clusters: r.clusters, Done: stored}
+	run := wire.Run{State: wire.RunEnded, Clusters: r.clusters, Done: stored, Announced: new(int64)}
 	for i, report := range reports {
 		if run.Error = cmp.Or(run.Error, report.Error); !report.Over {
 			run.State = wire.RunRunning
@@ -239,6 +239,7 @@ func (r *runCopies) describe(reports []groupstore.RunReport, stored int64) wire.
 				run.Missing = append(run.Missing, name)
 			}
 		}
+		*run.Announced = max(*run.Announced, report.Announced)
 		run.Window = max(run.Window, report.Window)
 		run.Done = min(run.Done, stored-report.Backlog)
 		if share := writerShare(r.view, r.source, r.clusters[i], report); share > 0 {
