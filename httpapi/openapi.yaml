@@ -3310,7 +3310,7 @@ components:
         window: {type: integer, description: 'how far the writer may be ahead of `done`; by default 64, or what the consumers'' batches need'}
         clusters: {type: array, items: {type: string}}
         done: {type: integer, description: how many frames all awaited groups have finished; negative while they work on earlier frames}
-        announced: {type: integer, description: 'how many frames the source has got since the run began, on the cluster that has the most'}
+        announced: {type: integer, description: 'how many frames the source has got since the run began, on the cluster that has the most; absent while it waits and after an abort'}
         max_bytes: {type: integer, description: 'the run''s share of the memory, which changes as other runs come and go; absent for no limit'}
         error: {type: string, description: why the run has failed; absent if every frame was acknowledged}
         progress:

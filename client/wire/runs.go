@@ -125,7 +125,8 @@ type Run struct {
 	// MaxBytes bytes ahead of Done.
 	Done int64 `json:"done"`
 	// Announced counts the frames that the source has got since the run began, on the cluster that has
-	// the most. It tells a writer whether duplicates come from its own retries. Earlier agents give nil.
+	// the most. It tells a writer whether duplicates come from its own retries.
+	// It is nil while the run waits, after an abort, and from earlier agents.
 	Announced *int64 `json:"announced,omitempty"`
 	// Window is UpdateRun.Window, or else what the consumers' batches need, and at least RunWindow.
 	// It may change with each answer. Earlier agents give 0, which means RunWindow.

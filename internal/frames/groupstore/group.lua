@@ -1,6 +1,6 @@
 -- Consumer groups: each group of a source gets every frame of it, and hands it to
 -- one of its consumers. This file queues frames, deliver.lua delivers them, and
--- member.lua maintains groups. Libraries 6 to 11 work on the same keys.
+-- member.lua maintains groups. Libraries 6 to 12 work on the same keys.
 -- S is a source, G a group, C a consumer.
 --
 --    framedb:mark             the last mark that was given
