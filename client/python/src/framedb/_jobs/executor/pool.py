@@ -90,6 +90,7 @@ class Pool:
             task.has_returned = True
             if task.is_abandoned:
                 self.hanging -= 1
+                task.error = None  # nobody reads it, and its traceback has the task
             else:
                 self._end(task)
             return not task.is_abandoned

@@ -42,6 +42,9 @@ class Preparation(Task):
         try:
             self.deadline = time.monotonic() + self._timeout
             self.value = resolve(self._prepare(self._argument), lambda: self._is_cancelled or self.is_late())
+        except BaseException as e:
+            with self._lock:
+                self.error = None if self._is_cancelled else e  # see `cancel`
         finally:
             with self._lock:
                 self._is_running, release = False, self._release

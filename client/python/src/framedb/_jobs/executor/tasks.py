@@ -75,9 +75,12 @@ def wait_for(awaitable: Awaitable[Any], is_unwanted: Callable[[], bool]) -> Any:
         task.is_done.wait(None if isinstance(e, TimedOut) else 1.0)  # for its cleanup
         raise
 
-    if task.error is not None:
+    if task.error is None:
+        return task.value
+    try:
         raise task.error
-    return task.value
+    finally:
+        task.error = None  # its traceback has the task, and that cycle would keep the function's tensors
 
 
 def iterate(rows: AsyncGenerator[Any, None], is_unwanted: Callable[[], bool]) -> Generator[Any, None, None]:

@@ -34,15 +34,19 @@ class ReadAhead:
             self._changed.notify()
             part = self._waiting.popleft()
 
-        if isinstance(part, BaseException):
+        if not isinstance(part, BaseException):
+            return part
+        try:
             raise part
-        return part
+        finally:
+            del part  # its traceback has this call, and that cycle would keep the variables of all callers
 
     def close(self) -> None:
         with self._changed:
             self._is_closed = True
             self._changed.notify()
         self._thread.join()
+        self._waiting.clear()
 
     def _read(self, parts: Generator[Part, None, None]) -> None:
         with contextlib.closing(parts):

@@ -183,7 +183,7 @@ class PartWorker:
             self._directory.close(self.answers.restored)
         self.answers.close()
         self.item._release()
-        self.error = None  # its traceback has this worker, and the variables of the user's code
+        self.error = self._read_error = None  # their tracebacks have this worker, parts, and the user's variables
 
     def is_lost(self) -> bool:
         return (
