@@ -2,11 +2,14 @@ package clusters
 
 import (
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
 	"testing"
+
+	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
@@ -80,10 +83,30 @@ func TestStalemateEndsWithTheNewestBackup(t *testing.T) {
 		s.awaitDisconnection(replica, 20)
 	}
 	s.Agents[0].Framedb("cluster update orders --down-after 1s --wait 0", 5, "the work continues")
+	for member := range siteSize {
+		s.awaitDownAfter(member, "1000")
+	}
 
 	s.powerOff(s.master)
 	outages{site: s}.check()
 	agenttest.Must(t, agenttest.ContainsAll(s.Agents[0].Log.All(), "which Sentinel does not promote"))
+}
+
+// awaitDownAfter waits until the owner has passed the setting to a member's Sentinel.
+func (s *site) awaitDownAfter(member int, milliseconds string) {
+	m := s.members[member]
+	sentinel := redis.NewSentinelClient(&redis.Options{
+		Addr: net.JoinHostPort(m.Host, strconv.Itoa(m.SentinelPort)), Password: s.Agents[0].Password(), Protocol: 2,
+	})
+	defer sentinel.Close()
+
+	polltest.Until(s.T, "Sentinel has the new down-after", func() error {
+		master, err := sentinel.Master(s.T.Context(), "mymaster").Result()
+		if got := master["down-after-milliseconds"]; got != milliseconds {
+			return fmt.Errorf("got %q, %v, want %s", got, err, milliseconds)
+		}
+		return nil
+	})
 }
 
 func (s *site) awaitDisconnection(replica, seconds int) {
