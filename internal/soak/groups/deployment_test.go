@@ -39,6 +39,7 @@ var clusterSpecs = map[wire.ClusterName]wire.ClusterSpec{
 type node struct {
 	*agenttest.Agent
 	api *client.Client
+	tag wire.NodeTag
 }
 
 // deployment is three agents and three clusters. The first agent owns the clusters of the near
@@ -69,7 +70,7 @@ func (d *deployment) start(t *testing.T, binary string, tags []wire.NodeTag, env
 	for i, a := range d.agents.Agents {
 		a.Name, a.Binary = wire.NodeName(fmt.Sprint("node-", i)), binary
 		a.Env = []string{"FRAMEDB_NODE_TAG=" + string(tags[i])}
-		d.nodes = append(d.nodes, &node{Agent: a, api: a.Client()})
+		d.nodes = append(d.nodes, &node{Agent: a, api: a.Client(), tag: tags[i]})
 	}
 	d.startAll()
 

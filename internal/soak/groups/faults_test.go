@@ -69,6 +69,7 @@ func (s *scenario) stopAgent(n *node, kill bool) {
 	} else {
 		s.must(n.Stop())
 	}
+	s.doubtReports(n)
 	s.evacuateChain(n, func() bool { return time.Since(start) > resumeTimeout })
 	for _, c := range s.consumers() {
 		if c.node != n {
@@ -78,6 +79,25 @@ func (s *scenario) stopAgent(n *node, kill bool) {
 		if time.Since(start) > resumeTimeout { // on a busy machine, it may have expired or not
 			s.leave(c, rejected)
 		}
+	}
+}
+
+// doubtReports records that a stopped agent may have retired subscriptions without storing its reports.
+func (s *scenario) doubtReports(n *node) {
+	hasLeft := func(src *source) bool {
+		for name := range src.used {
+			if clusterSpecs[name].NodeTag == n.tag && !slices.Contains(src.clusters(), name) {
+				return true
+			}
+		}
+		return false
+	}
+
+	for _, sub := range s.subscriptions() {
+		sub.mayLackReport = sub.mayLackReport || hasLeft(sub.source)
+	}
+	if s.chain != nil && hasLeft(s.chain.origin) {
+		s.chain.mayRestart = true
 	}
 }
 

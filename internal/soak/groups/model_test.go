@@ -82,6 +82,9 @@ type subscription struct {
 	destroyed      bool
 	// switched is set once the group may have changed to another copy, which it reports as a restart.
 	switched bool
+	// mayLackReport is set once the owner of a cluster that the source has left has stopped. If its report
+	// was not stored yet, a restart takes the place of that cluster's last drops.
+	mayLackReport bool
 	// restarted is set if the group has acknowledged a frame with that field since then.
 	restarted bool
 	// doubtful counts the frames that were held during such a fault. They may also count as dropped.
@@ -199,7 +202,7 @@ func (d *delivery) check(got received, inBatch, ofSource int) error {
 		return fmt.Errorf("its last delivery is one of %d frames", inBatch)
 	case s.group.keepLast == 1 && ofSource > 1:
 		return fmt.Errorf("it is the second frame of its source in a batch, with keep_last 1")
-	case got.Restarted && !s.group.destroyed && !s.switched:
+	case got.Restarted && !s.group.destroyed && !s.switched && !s.mayLackReport:
 		return fmt.Errorf("it has restarted, but nothing was destroyed")
 	case got.Dropped < 0:
 		return fmt.Errorf("it reports %d dropped frames", got.Dropped)
@@ -306,6 +309,8 @@ func (s *subscription) checkReports() error {
 	minimum := missed
 	if s.restarted && s.destroyed {
 		minimum = n.missedSinceFault
+	} else if s.restarted && s.mayLackReport {
+		minimum = 0
 	}
 	if n.reported < minimum || n.reported > missed+s.doubtful {
 		return fmt.Errorf("%v: the group missed %d frames and was told of %d (restarted: %v): %+v", s, missed, n.reported, s.restarted, n)

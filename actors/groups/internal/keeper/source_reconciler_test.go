@@ -81,3 +81,30 @@ func TestReconcilerWithOldViewDoesNotRestoreARemovedReader(t *testing.T) {
 		t.Error("the former cluster has the removed group")
 	}
 }
+
+func TestReconcilerReportsARestartOnlyIfAReportWasLost(t *testing.T) {
+	t.Parallel()
+	for name, isLost := range map[string]bool{"Stored": false, "Lost": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			fx := newFixture(t, "cam-1")
+			fx.request(permanentGroup("cam-1"))
+			fx.request(state.RemoveMapping{Source: "cam-1", NodeTag: "t1"})
+
+			v, first := fx.state.View(), fx.newReconciler(false)
+			fx.must(first.Reconcile(t.Context(), v, fx.sourcesIn(v)))
+			if !isLost {
+				_, err := first.subscriber.Report(t.Context())
+				fx.must(err)
+			}
+			fx.reconcile(fx.newReconciler(false), fx.state.View())
+
+			next := fx.addCluster("c2", "t1")
+			fx.request(mapping("cam-1", "t1", "c2"))
+			next.put("cam-1", 1)
+			if got := next.want(next.join("g", "cam-1"), 1).Restarted; got != isLost {
+				t.Errorf("the next frame has restarted: got %v, want %v", got, isLost)
+			}
+		})
+	}
+}
