@@ -82,8 +82,8 @@ type subscription struct {
 	destroyed      bool
 	// switched is set once the group may have changed to another copy, which it reports as a restart.
 	switched bool
-	// mayLackReport is set once the owner of a cluster that the source has left has stopped. If its report
-	// was not stored yet, a restart takes the place of that cluster's last drops.
+	// mayLackReport is set when the owner of one of the source's former clusters stops. If the owner
+	// has not stored its report by then, the next keeper reports a restart.
 	mayLackReport bool
 	// restarted is set if the group has acknowledged a frame with that field since then.
 	restarted bool
@@ -309,8 +309,6 @@ func (s *subscription) checkReports() error {
 	minimum := missed
 	if s.restarted && s.destroyed {
 		minimum = n.missedSinceFault
-	} else if s.restarted && s.mayLackReport {
-		minimum = 0
 	}
 	if n.reported < minimum || n.reported > missed+s.doubtful {
 		return fmt.Errorf("%v: the group missed %d frames and was told of %d (restarted: %v): %+v", s, missed, n.reported, s.restarted, n)

@@ -90,7 +90,7 @@ class Pool:
             task.has_returned = True
             if task.is_abandoned:
                 self.hanging -= 1
-                task.error = None  # nobody reads it, and its traceback has the task
+                task.error = None  # the error is ignored, and its traceback would keep the task in a cycle
             else:
                 self._end(task)
             return not task.is_abandoned
