@@ -71,7 +71,8 @@ type fakeClientset struct {
 
 func newFakeClientset() *fakeClientset {
 	types := applyconfigurations.NewTypeConverter(scheme.Scheme)
-	c := &fakeClientset{tracker: clienttesting.NewFieldManagedObjectTracker(scheme.Scheme, scheme.Codecs.UniversalDecoder(), types)}
+	objects := clienttesting.NewFieldManagedObjectTracker(scheme.Scheme, scheme.Codecs.UniversalDecoder(), types)
+	c := &fakeClientset{tracker: &replayingTracker{ObjectTracker: objects}}
 	c.discovery = &fakediscovery.FakeDiscovery{Fake: &c.Fake}
 
 	c.AddReactor("*", "*", clienttesting.ObjectReaction(c.tracker))

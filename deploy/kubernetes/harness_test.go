@@ -83,8 +83,7 @@ func (fx *fixture) fakeAPI() {
 	fx.fake.PrependReactor("*", "*", fx.fail)
 }
 
-// openWatch counts the fake's watches, because the fake loses changes between a list and
-// its watch.
+// openWatch counts the fake's watches, so that a test can wait until the informers have listed.
 func (fx *fixture) openWatch(a clienttesting.Action) (bool, watch.Interface, error) {
 	defer fx.watches.Add(1)
 	opts := a.(clienttesting.WatchActionImpl).ListOptions

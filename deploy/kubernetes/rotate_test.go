@@ -41,7 +41,7 @@ func (fx *fixture) watchSecret(data map[string]string) {
 	fx.open(1)
 }
 
-// open waits until n watches are open, because the fake loses earlier changes.
+// open waits until n watches are open.
 func (fx *fixture) open(n int32) {
 	fx.t.Helper()
 	fx.eventually("the watches are open", func() error {

@@ -69,7 +69,7 @@ func newTiDBFixture(t *testing.T) *tidbFixture {
 		fx.fakeAPI()
 	}
 	fx.TiDB = fx.driver(namespace)
-	if fx.fake != nil { // it loses what changes between a list and its watch
+	if fx.fake != nil { // tests that count requests must not see the informers' lists
 		fx.watchTag(&tidbCache{}, "nowhere")
 		fx.watching()
 	}
@@ -89,6 +89,7 @@ func (fx *tidbFixture) fakeAPI() {
 	add(claimResource, "PersistentVolumeClaim")
 	fx.fake = dynamicfake.NewSimpleDynamicClientWithCustomListKinds(scheme, lists)
 	tracker := clienttesting.NewFieldManagedObjectTracker(scheme, serializer.NewCodecFactory(scheme).UniversalDecoder(), managedfields.NewDeducedTypeConverter())
+	tracker = &replayingTracker{ObjectTracker: tracker}
 	fx.fake.PrependReactor("*", "*", clienttesting.ObjectReaction(tracker))
 	fx.fake.PrependReactor("patch", claimResource.Resource, func(a clienttesting.Action) (bool, runtime.Object, error) {
 		patch := a.(clienttesting.PatchActionImpl)
