@@ -111,3 +111,25 @@ def test_task_that_fails_after_it_was_given_up_frees_its_memory(times_out: bool)
             task.cancel(None)
         is_given_up.set()
         eventually(lambda: not tensors, "only the garbage collector would free the tensor")
+
+
+@pytest.mark.parametrize(
+    ("inputs", "yields"),
+    [("files", False), ("files", True), ("rows", False), ("rows", True), ("frames", False)],
+    indirect=["inputs"],
+)
+def test_result_that_cannot_be_stored_frees_its_memory(inputs: Numbered, yields: bool) -> None:
+    inputs.fill(1)
+    tensors = weakref.WeakSet()
+
+    def function(_: Any) -> Any:
+        tensor = Tensor()
+        tensors.add(tensor)
+        return {"vector": tensor}
+
+    def generator(given: Any) -> Any:
+        yield function(given)
+
+    with pytest.raises(framedb.JobFailedError, match=r"cannot be stored.*Tensor"):
+        inputs.run(generator if yields else function)
+    eventually(lambda: not tensors, "only the garbage collector would free the tensor")

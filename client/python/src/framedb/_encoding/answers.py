@@ -59,9 +59,13 @@ class Yielded:
             raise InvalidArgumentError(message, remedy="yield less, or use a job without rows=True")
 
     def fields(self) -> bytes:
-        """Return the fields of the line, or raise `error`."""
+        """Return the fields of the line, or raise `error`. Call it only once."""
         if self.error:
-            raise self.error
+            try:
+                raise self.error
+            finally:
+                del self.error  # its traceback has this object, and that cycle would keep the refused value
+
         return b'"value":[%s]%s' % (self._values[:-1], YIELDED.removesuffix(b"}\n"))
 
 

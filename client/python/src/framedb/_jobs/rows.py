@@ -102,6 +102,7 @@ class Rows:
     def close(self) -> None:
         """Release the lines."""
         self._rest = bytearray()
+        self.error = None  # its traceback has this object, and that cycle would keep the refused row
         if self._file:
             self._file.close()
 

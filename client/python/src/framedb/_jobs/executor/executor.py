@@ -266,6 +266,7 @@ class Executor:
 
         if call.answers and not call.is_abandoned:
             self._take_answers(call, call.answers)
+            call.answers = None  # a result, or the error of encoding it, would keep the function's tensors
         else:
             self._take_error(call, CallTimeoutError() if call.is_abandoned else call.error)
             call.error = None  # its traceback has the call, and that cycle would keep the function's tensors
