@@ -2,6 +2,7 @@ package localsources
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"strings"
 	"testing"
@@ -103,15 +104,29 @@ func (c *camera) pauseWrites() (resume func()) {
 	return func() { c.onMaster(func(rdb *redis.Client) error { return rdb.ClientUnpause(ctx).Err() }) }
 }
 
-// awaitHeldWrite waits until a paused master holds back a frame.
-func (c *camera) awaitHeldWrite() {
+// startHeldWrite starts to write a frame, and waits until the paused master holds it back.
+func (c *camera) startHeldWrite(f *frame) *errgroup.Group {
 	c.t.Helper()
+
+	// Cluster.Redis borrows the writer's connection for a moment. A write in that moment would
+	// dial another connection, and be held back while it checks the Lua library.
+	var master *redis.Client
 	c.onMaster(func(rdb *redis.Client) error {
-		if !strings.Contains(rdb.ClientList(c.t.Context()).Val(), "cmd=mset") {
-			return errors.New("no write is held back")
-		}
+		master = rdb
 		return nil
 	})
+
+	writing := new(errgroup.Group)
+	writing.Go(func() error { return direct(c, f) })
+
+	polltest.Until(c.t, "the master holds back the write", func() error {
+		clients, err := master.ClientList(c.t.Context()).Result()
+		if err == nil && !strings.Contains(clients, "cmd=mset") {
+			return fmt.Errorf("got these clients, want one in MSET:\n%s", clients)
+		}
+		return err
+	})
+	return writing
 }
 
 func (n *node) testAgentEndsAfterOffer(t *testing.T) {
@@ -126,9 +141,7 @@ func (n *node) testAgentEndsAfterOffer(t *testing.T) {
 			return n.metric(t, "written_total") > written && local == (metadata == isLocal)
 		}))
 		f, resume := c.next(), c.pauseWrites()
-		var writing errgroup.Group
-		writing.Go(func() error { return direct(c, f) })
-		c.awaitHeldWrite()
+		writing := c.startHeldWrite(f)
 		n.Kill()
 		resume()
 		must(t, writing.Wait())
