@@ -8,6 +8,7 @@ import (
 
 	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/localconn"
 	"github.com/framedb/framedb/internal/storage/pool"
 )
 
@@ -21,8 +22,9 @@ type Client struct {
 	written   writeIndex
 	locations *locationCache
 	opened    *pool.Pool // connections of Objects
-	leftovers sync.Once  // removes the temporary folders of LocalObject that killed programs have left
-	firstCopy sync.Once  // logs why the paths of LocalObject are copies
+	local     *localconn.Pool
+	leftovers sync.Once // removes the temporary folders of LocalObject that killed programs have left
+	firstCopy sync.Once // logs why the paths of LocalObject are copies
 	// firstWithoutPassword logs why Objects goes through an agent.
 	firstWithoutPassword sync.Once
 	// lastCredentials has the wire.Credentials of each wire.FrameDBID that was asked for.
@@ -44,7 +46,7 @@ func New(cfg Config) (*Client, error) {
 		return nil, err
 	}
 	c := &Client{cfg: cfg, log: cfg.Logger, agents: agents, detour: &detour{agents: agents}, maxSilence: maxSilence}
-	c.locations = newLocationCache(c)
+	c.locations, c.local = newLocationCache(c), c.newLocalConnections()
 	c.authority = redisdial.NewAuthority(authorityTTL, c.fetchAuthority)
 	c.opened = pool.New(pool.Config{
 		Locator: c.locations, RefreshAddress: c.locations.RefreshAddress, Relocate: c.locations.Relocate,
@@ -57,6 +59,7 @@ func New(cfg Config) (*Client, error) {
 func (c *Client) Close() {
 	c.opened.Close()
 	c.detour.awaitSearch(context.Background())
+	c.local.CloseIdle()
 	c.agents.close()
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/buffers"
+	"github.com/framedb/framedb/internal/storage/localconn"
 )
 
 // Transport returns a transport for routes that stream, such as those of objects. It ignores a
@@ -24,6 +25,9 @@ type agentTransport struct {
 	client *Client
 	bufs   *buffers.Pool
 }
+
+// LocalConnections implements localconn.Provider.
+func (t agentTransport) LocalConnections() *localconn.Pool { return t.client.local }
 
 func (t agentTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	c, ctx := t.client, req.Context()

@@ -201,6 +201,7 @@ func endpoints() []endpoint {
 		{method: "GET", route: "/v1/framedbs/:framedb_id/folder", path: "/v1/framedbs/disk-1/folder", status: 403},
 		{method: "PUT", route: "/v1/framedbs/:framedb_id/bodies/:body/link", path: "/v1/framedbs/disk-1/bodies/00/link", status: 403},
 		{method: "GET", route: "/v1/framedbs/:framedb_id/members", path: "/v1/framedbs/alpha/members", status: 200},
+		{method: "GET", route: "/v1/framedbs/:framedb_id/connection", path: "/v1/framedbs/disk-1/connection", status: 400},
 		{method: "GET", route: "/v1/framedbs/:framedb_id/job-link", path: "/v1/framedbs/disk-1/job-link", status: 403},
 		{method: "GET", route: "/v1/framedbs/:framedb_id/linked-file", path: "/v1/framedbs/disk-1/linked-file", status: 403},
 		{method: "POST", route: "/v1/framedbs/:framedb_id/link-scan", path: "/v1/framedbs/disk-1/link-scan", status: 403},

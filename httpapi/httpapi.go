@@ -249,6 +249,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 			return server.Shutdown(ctx)
 		})
 	}
+	servers.Go(func() error { return s.objects.Shutdown(ctx) })
 	err := servers.Wait()
 	s.jobs.Close()
 	s.clusters.Close()

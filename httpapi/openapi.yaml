@@ -2060,6 +2060,18 @@ paths:
                         node: {type: string}
                         adopted: {type: boolean, description: "the bucket has come from another node; prefer this node's own"}
         default: *failure
+  /v1/framedbs/{framedb_id}/connection:
+    parameters: [*framedbParameter]
+    get:
+      operationId: openLocalConnection
+      tags: [objects]
+      summary: Upgrade a connection of the unix socket for the gets and puts of FrameDB's clients
+      description: >-
+        It needs the header `Upgrade: framedb-objects/1`. Each call on the connection has the rights and the metrics of
+        the request that it replaces. Other programs should use those requests.
+      responses:
+        '101': {description: the connection is upgraded}
+        default: *failure
   /v1/framedbs/{framedb_id}/get-many:
     parameters: [*framedbParameter]
     post:

@@ -88,6 +88,12 @@ func (s *Server) compatRoutes() []web.Route {
 }
 
 func (s *Server) v1Routes() []web.Route {
+	calls := objectapi.CallRoutes{ // a local connection serves them too
+		Get:     web.Reader.Get("/v1/framedbs/:framedb_id/objects/*key", s.objects.GetObject).Narrow(web.InstanceInPath).Counted(traffic.Get),
+		GetMany: web.Reader.Post("/v1/framedbs/:framedb_id/get-many", web.Strict(s.objects.GetMany, "keys")).Narrow(web.InstanceInPath).Counted(traffic.GetMany),
+		Put:     web.Writer.Put("/v1/framedbs/:framedb_id/objects/*key", s.objects.PutObject).Narrow(web.InstanceInPath).Counted(traffic.Put),
+	}
+
 	return []web.Route{
 		web.Reader.Get("/v1/clusters", s.control.Reads(s.resources.ListClusters, wire.TableClusters)),
 		web.Admin.Post("/v1/clusters", web.Strict(s.resources.CreateCluster, "name", "node_tag", "replicas", "quorum")),
@@ -188,13 +194,14 @@ func (s *Server) v1Routes() []web.Route {
 		web.Reader.Get("/v1/framedbs/:framedb_id/objects", s.objects.ListObjects).Narrow(web.InstanceInPath).Counted(traffic.List),
 		web.Reader.Get("/v1/framedbs/:framedb_id/members", s.objects.ListMembers).Narrow(web.AnyScope),
 		web.Reader.Get("/v1/framedbs/:framedb_id/tar", s.objects.GetTar).Narrow(web.InstanceInPath).Counted(traffic.GetMany),
-		web.Reader.Post("/v1/framedbs/:framedb_id/get-many", web.Strict(s.objects.GetMany, "keys")).Narrow(web.InstanceInPath).Counted(traffic.GetMany),
+		web.Reader.Get("/v1/framedbs/:framedb_id/connection", s.objects.Connect(calls)).Narrow(web.InstanceInPath),
+		calls.GetMany,
 		web.Writer.Post("/v1/framedbs/:framedb_id/put-many", s.objects.PutMany).Narrow(web.InstanceInPath).Counted(traffic.PutMany),
 		web.Reader.Get("/v1/framedbs/:framedb_id/thumbnail", s.objects.Thumbnail).Narrow(web.InstanceInPath),
 		web.Reader.Get("/v1/framedbs/:framedb_id/outcomes", s.jobs.ObjectOutcomes).Narrow(web.InstanceInPath),
-		web.Reader.Get("/v1/framedbs/:framedb_id/objects/*key", s.objects.GetObject).Narrow(web.InstanceInPath).Counted(traffic.Get),
+		calls.Get,
 		web.Reader.Head("/v1/framedbs/:framedb_id/objects/*key", s.objects.HeadObject).Narrow(web.InstanceInPath).Counted(traffic.Head),
-		web.Writer.Put("/v1/framedbs/:framedb_id/objects/*key", s.objects.PutObject).Narrow(web.InstanceInPath).Counted(traffic.Put),
+		calls.Put,
 		web.Writer.Delete("/v1/framedbs/:framedb_id/objects/*key", s.objects.DeleteObject).Narrow(web.InstanceInPath).Counted(traffic.Delete),
 
 		web.Reader.Get("/v1/jobs", s.jobs.ListJobs).Narrow(web.AnyScope),

@@ -176,6 +176,9 @@ func TestRoutesOfReaderRoleAreReadOnly(t *testing.T) {
 		if role := a.server.Roles()[e.String()]; role != "anyone" && role != "reader" || e.route == "/v1/events" {
 			continue
 		}
+		if strings.HasSuffix(e.route, "/connection") { // it needs a socket; see TestLocalConnectionFollowsItsToken
+			continue
+		}
 		t.Run(e.String(), func(t *testing.T) {
 			r := a.do(e.method, real.Replace(e.path), real.Replace(e.body))
 			searched := strings.Contains(r.body, "no recording of cam was found")                                // disk-1 has no database

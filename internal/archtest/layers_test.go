@@ -35,7 +35,7 @@ var carried = []string{
 	"internal/storage/bodies", "internal/storage/groupcommit", "internal/storage/leanread", "internal/storage/listing", "internal/storage/localfile",
 	"internal/storage/pool", "internal/storage/prefetch", "internal/storage/sqlconn", "internal/storage/sqlstore",
 	"internal/storage/caller", "internal/storage/lag", "internal/storage/unreadable", "internal/storage/objectstream", "internal/storage/tikv",
-	"internal/storage/fanout",
+	"internal/storage/fanout", "internal/storage/localconn",
 	"internal/frames/framekeys", "internal/frames/framewrite", "internal/frames/groupstore", "internal/frames/metadata",
 	"internal/frames/redismaster", "internal/frames/resp",
 	"internal/jobs/jobwire", "internal/jobs/rate",

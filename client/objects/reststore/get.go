@@ -17,6 +17,10 @@ const pieceSize = 256 << 10
 
 // Open begins the download, so that the object keeps its version if it is replaced meanwhile.
 func (b *Backend) Open(ctx context.Context, key objects.Key) (objects.Object, error) {
+	if o, err := b.openLocally(ctx, key); o != nil || err != nil {
+		return o, err
+	}
+
 	res, err := b.do(ctx, http.MethodGet, key, askForStoredBytes)
 	if errors.Is(err, wire.ErrCorrupt) {
 		return b.openDamaged(ctx, key, err)
@@ -134,26 +138,36 @@ func (o *object) Next(ctx context.Context) ([]byte, error) {
 	if o.buf == nil {
 		o.buf = o.b.bufs.Get(int(min(pieceSize, o.info.Size)))
 	}
+
+	n, err := o.read(ctx, o.buf.Bytes[:min(pieceSize, o.info.Size)])
+	if err != nil {
+		return nil, err
+	}
+	return o.buf.Bytes[:n], nil
+}
+
+// read returns either bytes or an error.
+func (o *object) read(ctx context.Context, p []byte) (int, error) {
 	for o.off < o.end {
 		if o.body == nil {
 			if err := o.requestRest(ctx); err != nil {
-				return nil, err
+				return 0, err
 			}
 		}
-		n, err := o.body.Read(o.buf.Bytes[:min(pieceSize, o.end-o.off)])
+		n, err := o.body.Read(p[:min(int64(len(p)), o.end-o.off)])
 		o.off += int64(n)
 		if err != nil {
 			o.closeBody()
 		}
 		if n > 0 {
 			o.idle = 0
-			return o.buf.Bytes[:n], nil
+			return n, nil
 		}
 		if o.idle++; o.idle >= maxIdle {
-			return nil, broken(ctx, fmt.Errorf("%d bytes are missing: %w", o.end-o.off, err))
+			return 0, broken(ctx, fmt.Errorf("%d bytes are missing: %w", o.end-o.off, err))
 		}
 	}
-	return nil, io.EOF
+	return 0, io.EOF
 }
 
 // requestRest requests the remaining bytes.

@@ -16,13 +16,17 @@ var _ objects.BatchGetter = (*Backend)(nil)
 
 // GetBatch implements objects.BatchGetter. It returns nothing if the agent is too old for that request.
 func (b *Backend) GetBatch(ctx context.Context, keys []objects.Key, limit int64) map[objects.Key]objects.Content {
+	contents := make(map[objects.Key]objects.Content, len(keys))
+	if keys = b.getBatchLocally(ctx, keys, limit, contents); len(keys) == 0 {
+		return contents
+	}
+
 	res, err := b.askForMany(ctx, keys)
 	if err != nil {
-		return nil
+		return contents
 	}
 	defer res.Body.Close()
 
-	contents := make(map[objects.Key]objects.Content, len(keys))
 	stream := objectstream.NewReader(res.Body)
 	for {
 		line, err := stream.Download()
@@ -33,15 +37,19 @@ func (b *Backend) GetBatch(ctx context.Context, keys []objects.Key, limit int64)
 		if stream.Bytes(data) != nil {
 			return contents
 		}
+		keep(contents, line.Info, line.Error, data, limit)
+	}
+}
 
-		switch {
-		case line.Error != nil:
-			if line.Error.Code != wire.CodeTooLarge && objectstream.IsAboutOneObject(line.Error) {
-				contents[line.Key] = objects.Content{Err: line.Error}
-			}
-		case line.Size <= limit && (line.Linked || objects.SumOf(data) == line.Sum):
-			contents[line.Key] = objects.Content{Info: line.Info, Data: data}
+// keep adds an entry of a batch to contents, unless Store must read that object by itself.
+func keep(contents map[objects.Key]objects.Content, info objects.Info, failure *wire.Error, data []byte, limit int64) {
+	switch {
+	case failure != nil:
+		if failure.Code != wire.CodeTooLarge && objectstream.IsAboutOneObject(failure) {
+			contents[info.Key] = objects.Content{Err: failure}
 		}
+	case info.Size <= limit && (info.Linked || objects.SumOf(data) == info.Sum):
+		contents[info.Key] = objects.Content{Info: info, Data: data}
 	}
 }
 

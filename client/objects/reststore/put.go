@@ -24,6 +24,10 @@ func (b *Backend) Put(ctx context.Context, key objects.Key, src *objects.Source,
 	if err := src.AllowBucketSize(nil); err != nil { // the agent knows the instance's own limit
 		return info, err
 	}
+	if info, isDone, err := b.putLocally(ctx, key, src, opts); isDone {
+		return info, err
+	}
+
 	body := &body{ctx: ctx, src: src}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPut, b.base+"/"+escapeKey(key), body)
 	if err != nil {

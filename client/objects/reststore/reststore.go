@@ -19,6 +19,7 @@ import (
 	"github.com/framedb/framedb/internal/buffers"
 	"github.com/framedb/framedb/internal/replication/replicawait"
 	"github.com/framedb/framedb/internal/storage/listing"
+	"github.com/framedb/framedb/internal/storage/localconn"
 )
 
 // Config names an instance and the agent through which to reach it.
@@ -26,7 +27,8 @@ type Config struct {
 	// Base is the agent's URL, such as "http://127.0.0.1:5000".
 	Base string
 	// HTTP sends the requests. It must have no Timeout, because transfers can be long. If its
-	// transport has an ExpectContinueTimeout, a refused conditional upload sends no body.
+	// transport has an ExpectContinueTimeout, a refused conditional upload sends no body. With the transport
+	// of a client on the agent's unix socket, gets and puts use its local connections.
 	HTTP *http.Client
 	ID   wire.FrameDBID
 }
@@ -41,6 +43,8 @@ type Backend struct {
 	base string // URL of the instance's objects, without a trailing slash
 	id   wire.FrameDBID
 	bufs *buffers.Pool
+	// local is nil unless the transport is that of a client.
+	local *localconn.Pool
 }
 
 var (
@@ -50,7 +54,8 @@ var (
 
 // New makes the backend; it does not dial.
 func New(cfg Config) *Backend {
-	return &Backend{bufs: new(buffers.Pool), http: cfg.HTTP, base: cfg.Base + "/v1/framedbs/" + url.PathEscape(string(cfg.ID)) + "/objects", id: cfg.ID}
+	base := cfg.Base + "/v1/framedbs/" + url.PathEscape(string(cfg.ID)) + "/objects"
+	return &Backend{bufs: new(buffers.Pool), http: cfg.HTTP, base: base, id: cfg.ID, local: localConnectionsOf(cfg.HTTP)}
 }
 
 // maxFailure limits the bytes read from an error response.

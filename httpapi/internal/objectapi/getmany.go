@@ -29,16 +29,24 @@ const (
 	answerBuffer = 64 << 10
 )
 
-// batchGet is one answer of GetMany.
+// entryWriter writes the entries of a batch.
+type entryWriter interface {
+	Download(objects.Info, []byte) error
+	Failure(objects.Key, *wire.Error) error
+}
+
+// batchGet is one answer of GetMany, over HTTP or on a local connection.
 type batchGet struct {
 	*Service
-	c     *gin.Context
-	id    wire.FrameDBID
-	store *objects.Store
+	id      wire.FrameDBID
+	store   *objects.Store
+	scope   *web.Scope
+	revoked context.Context
 
-	out    *bufio.Writer
-	stream *objectstream.Writer
-	sent   int // entries
+	out entryWriter
+	// passFile sends a body as a descriptor if it can. It is nil if no body can be passed.
+	passFile func(context.Context, bodies.Entry) (isSent bool, err error)
+	sent     int // entries
 }
 
 // GetMany streams the objects of a list of keys, in that order. It reads those of a bucket in steps.
@@ -55,7 +63,10 @@ func (s *Service) GetMany(c *gin.Context, in *objectstream.Keys) (web.Reply, err
 
 	sender := web.NewSender(c.Writer, func() { web.StartBody(c, http.StatusOK, objectstream.ContentType) }).CountIn(web.SeriesOf(c))
 	out := bufio.NewWriterSize(sender, answerBuffer)
-	g := &batchGet{Service: s, c: c, id: id, store: s.cfg.Objects.Store(id), out: out, stream: objectstream.NewWriter(out)}
+	g := &batchGet{
+		Service: s, id: id, store: s.cfg.Objects.Store(id), scope: web.ScopeOf(c), revoked: web.Revoked(c),
+		out: objectstream.NewWriter(out),
+	}
 
 	err = g.sendAll(c.Request.Context(), in.Keys)
 	switch {
@@ -64,7 +75,7 @@ func (s *Service) GetMany(c *gin.Context, in *objectstream.Keys) (web.Reply, err
 	case len(in.Keys) == 0:
 		return web.Reply{ContentType: objectstream.ContentType}, nil
 	case err != nil && out.Flush() == nil: // an error of the connection has no code, and would be logged as a bug
-		g.sendFailures(in.Keys[g.sent:], err)
+		g.sendFailures(in.Keys[g.sent:], s.cfg.Web.ToWire(c, err))
 	}
 	return web.Reply{Written: true}, out.Flush()
 }
@@ -77,7 +88,7 @@ func (g *batchGet) sendAll(ctx context.Context, all []objects.Key) error {
 		}
 
 		for len(keys) > 0 {
-			n, size := nextStep(keys, found)
+			n, size := g.nextStep(keys, found)
 			if err := g.sendStep(ctx, keys[:n], found, size); err != nil {
 				return err
 			}
@@ -88,7 +99,7 @@ func (g *batchGet) sendAll(ctx context.Context, all []objects.Key) error {
 }
 
 func (g *batchGet) checkKey(key objects.Key) error {
-	return web.FirstError(key.Validate(), web.ScopeOf(g.c).Key(key))
+	return web.FirstError(key.Validate(), g.scope.Key(key))
 }
 
 // lookUp returns the objects that a step can read.
@@ -103,8 +114,18 @@ func (g *batchGet) lookUp(ctx context.Context, keys []objects.Key) (found map[ob
 		return err
 	})
 
-	maps.DeleteFunc(found, func(_ objects.Key, e bodies.Entry) bool { return e.Damaged || e.Size > stepBytes })
+	maps.DeleteFunc(found, func(_ objects.Key, e bodies.Entry) bool { return e.Damaged || g.memoryOf(e) > stepBytes })
 	return found, err
+}
+
+func (g *batchGet) passes(e bodies.Entry) bool { return g.passFile != nil && e.HasBody && !e.Linked }
+
+// memoryOf returns the bytes of an object that its step holds.
+func (g *batchGet) memoryOf(e bodies.Entry) int64 {
+	if g.passes(e) {
+		return 0
+	}
+	return e.Size
 }
 
 func (s *Service) isBucket(id wire.FrameDBID) bool {
@@ -113,16 +134,16 @@ func (s *Service) isBucket(id wire.FrameDBID) bool {
 }
 
 // nextStep returns how many of the keys the next step takes, and the size of their objects.
-func nextStep(keys []objects.Key, found map[objects.Key]bodies.Entry) (n int, size int64) {
-	for n < len(keys) && size+found[keys[n]].Size <= stepBytes {
-		size += found[keys[n]].Size
+func (g *batchGet) nextStep(keys []objects.Key, found map[objects.Key]bodies.Entry) (n int, size int64) {
+	for n < len(keys) && size+g.memoryOf(found[keys[n]]) <= stepBytes {
+		size += g.memoryOf(found[keys[n]])
 		n++
 	}
 	return n, size
 }
 
 func (g *batchGet) sendStep(ctx context.Context, keys []objects.Key, found map[objects.Key]bodies.Entry, size int64) error {
-	if err := g.checkStillWanted(g.c); err != nil {
+	if err := g.checkStillWanted(g.revoked); err != nil {
 		return err
 	}
 
@@ -138,9 +159,9 @@ func (g *batchGet) sendStep(ctx context.Context, keys []objects.Key, found map[o
 
 	for _, key := range keys {
 		if bytes, isRead := data[key]; isRead {
-			err = g.stream.Download(found[key].Info, bytes)
+			err = g.out.Download(found[key].Info, bytes)
 		} else {
-			err = g.sendAlone(ctx, key)
+			err = g.sendUnread(ctx, key, found[key])
 		}
 		if err != nil {
 			return err
@@ -150,10 +171,20 @@ func (g *batchGet) sendStep(ctx context.Context, keys []objects.Key, found map[o
 	return nil
 }
 
+// sendUnread sends an object that its step has not read. e is zero unless it was found.
+func (g *batchGet) sendUnread(ctx context.Context, key objects.Key, e bodies.Entry) error {
+	if g.passes(e) {
+		if isSent, err := g.passFile(ctx, e); isSent {
+			return err
+		}
+	}
+	return g.sendAlone(ctx, key)
+}
+
 // checkStillWanted ends a long request if the token or the agent goes away.
-func (s *Service) checkStillWanted(c *gin.Context) error {
+func (s *Service) checkStillWanted(revoked context.Context) error {
 	switch {
-	case web.Revoked(c).Err() != nil:
+	case revoked.Err() != nil:
 		return web.RetryableError(wire.CodeUnavailable, "the token has changed or was revoked: send the rest again")
 	case s.cfg.Stopping.Err() != nil:
 		return web.RetryableError(wire.CodeUnavailable, "the agent is stopping: send the rest again")
@@ -167,7 +198,7 @@ func (g *batchGet) readStep(ctx context.Context, keys []objects.Key, found map[o
 	var inRows []objects.Key
 	for _, key := range slices.Compact(slices.Sorted(slices.Values(keys))) { // neighbors share pages and directories
 		switch e, isFound := found[key]; {
-		case !isFound:
+		case !isFound, g.passes(e):
 		case e.Linked:
 			linked = append(linked, e.Info)
 		case e.HasBody:
@@ -232,7 +263,7 @@ func (g *batchGet) readBodies(ctx context.Context, wanted []objects.Info) map[ob
 // sendAlone sends an object or its own error. It returns an error that would hit the other keys too.
 func (g *batchGet) sendAlone(ctx context.Context, key objects.Key) error {
 	if err := g.checkKey(key); err != nil {
-		return g.stream.Failure(key, wire.AsError(err))
+		return g.out.Failure(key, wire.AsError(err))
 	}
 
 	reserved, err := g.cfg.Memory.Wait(ctx, web.DownloadMemory+objectstream.MaxGetObject)
@@ -246,16 +277,15 @@ func (g *batchGet) sendAlone(ctx context.Context, key objects.Key) error {
 
 	switch {
 	case err == nil:
-		return g.stream.Download(info, data)
+		return g.out.Download(info, data)
 	case objectstream.IsAboutOneObject(err):
-		return g.stream.Failure(key, wire.AsError(objectError(err)))
+		return g.out.Failure(key, wire.AsError(objectError(err)))
 	}
 	return err
 }
 
-func (g *batchGet) sendFailures(keys []objects.Key, cause error) {
-	failure := g.cfg.Web.ToWire(g.c, cause)
+func (g *batchGet) sendFailures(keys []objects.Key, failure *wire.Error) {
 	for _, key := range keys {
-		g.stream.Failure(key, failure) // the caller's Flush repeats an error
+		g.out.Failure(key, failure) // the caller's Flush repeats an error
 	}
 }

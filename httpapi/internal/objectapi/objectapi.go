@@ -49,6 +49,7 @@ type Service struct {
 	scans          *web.Budget // of links
 	warmings       *web.Budget
 	buffers        buffers.Pool
+	connections    connections
 	// Thumbnails has a unit for each object that may be read for a thumbnail.
 	Thumbnails *web.Budget
 	// ProgressEvery is the interval between the progress lines of a backup.

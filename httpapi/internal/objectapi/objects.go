@@ -243,10 +243,14 @@ func objectStored(c *gin.Context, wait replicawait.Wait, info objects.Info, err 
 	c.Set(web.Changed, true)
 	wait.Confirm(c.Writer.Header())
 	c.Header("ETag", info.Sum.ETag())
-	if info.Created.Equal(info.Modified) {
-		return web.Created(info)
+	return web.Reply{Status: statusOfPut(info), Body: info}, nil
+}
+
+func statusOfPut(stored objects.Info) int {
+	if stored.Created.Equal(stored.Modified) {
+		return http.StatusCreated
 	}
-	return web.OK(info)
+	return http.StatusOK
 }
 
 // smallUpload is the upload size up to which a precondition is checked only on commit. For

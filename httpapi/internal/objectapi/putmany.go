@@ -206,7 +206,7 @@ func (p *streamPut) commit(ctx context.Context) (fatal error) {
 
 // storeGroup sets the error of each entry that fails, or returns the error of all.
 func (p *streamPut) storeGroup(ctx context.Context) error {
-	if err := p.checkStillWanted(p.c); err != nil {
+	if err := p.checkStillWanted(web.Revoked(p.c)); err != nil {
 		return err
 	}
 

@@ -39,14 +39,15 @@ const (
 	// Answered is the outcome of a handler that has returned no error.
 	Answered Outcome = iota
 	failed
-	abandoned // by the client
+	// Abandoned is the outcome of a request that its client has given up.
+	Abandoned
 )
 
 // Failed returns the outcome of a handler that has returned an error. ctx is the request's context.
 // Call it before the error is sent, because a client may disconnect when it reads the error.
 func Failed(ctx context.Context) Outcome {
 	if ctx.Err() != nil {
-		return abandoned
+		return Abandoned
 	}
 	return failed
 }
@@ -63,7 +64,7 @@ func (s *Series) Finish(outcome Outcome, status int, elapsed time.Duration) {
 
 	switch {
 	case status < http.StatusBadRequest && outcome == Answered:
-	case isClientFault(status) || outcome == abandoned:
+	case isClientFault(status) || outcome == Abandoned:
 		s.clientErrors.Inc()
 	default:
 		s.serverErrors.Inc()

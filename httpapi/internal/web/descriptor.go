@@ -5,10 +5,11 @@ import (
 	"errors"
 	"net"
 	"os"
-	"syscall"
 	"time"
 
 	"github.com/gin-gonic/gin"
+
+	"github.com/framedb/framedb/internal/storage/localfile"
 )
 
 // SendDescriptor answers a HEAD request on the unix socket with status 200 and the headers that have
@@ -32,9 +33,5 @@ func SendDescriptor(c *gin.Context, file *os.File) (Reply, error) {
 	defer conn.Close()
 
 	socket.SetWriteDeadline(time.Now().Add(WriteTimeout))
-	n, _, err := socket.WriteMsgUnix(head.Bytes(), syscall.UnixRights(int(file.Fd())), nil)
-	if err == nil && n < head.Len() {
-		_, err = socket.Write(head.Bytes()[n:])
-	}
-	return Reply{Written: true}, err
+	return Reply{Written: true}, localfile.WriteWithFile(socket, head.Bytes(), file)
 }

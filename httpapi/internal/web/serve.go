@@ -113,6 +113,10 @@ func (s *Server) fail(c *gin.Context, r Route, err error) {
 // ToWire converts err to a wire error. An error without a code is a server bug, and its
 // text goes only to the log.
 func (s *Server) ToWire(c *gin.Context, err error) *wire.Error {
+	return s.toWire(err, c.Request.Method, c.FullPath())
+}
+
+func (s *Server) toWire(err error, method, route string) *wire.Error {
 	var e *wire.Error
 	switch {
 	case errors.As(err, &e):
@@ -122,7 +126,7 @@ func (s *Server) ToWire(c *gin.Context, err error) *wire.Error {
 	case errors.Is(err, context.Canceled):
 		return RetryableError(wire.CodeUnavailable, "the request was canceled, or the agent is stopping")
 	}
-	s.cfg.Logger.Error("request failed", "method", c.Request.Method, "route", c.FullPath(), "err", err)
+	s.cfg.Logger.Error("request failed", "method", method, "route", route, "err", err)
 	return internalFault()
 }
 

@@ -72,7 +72,7 @@ type receivingConn struct {
 }
 
 func (c receivingConn) Read(p []byte) (int, error) {
-	n, file, err := readWithFile(c.UnixConn, p)
+	n, file, err := ReadWithFile(c.UnixConn, p)
 	if file == nil {
 		return n, err
 	}

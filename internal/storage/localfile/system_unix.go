@@ -10,8 +10,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// readWithFile reads into p, and returns the file that those bytes carry, if any.
-func readWithFile(conn *net.UnixConn, p []byte) (int, *os.File, error) {
+// WriteWithFile writes p, whose first byte carries the descriptor of file.
+func WriteWithFile(conn *net.UnixConn, p []byte, file *os.File) error {
+	n, _, err := conn.WriteMsgUnix(p, unix.UnixRights(int(file.Fd())), nil)
+	if err == nil && n < len(p) {
+		_, err = conn.Write(p[n:])
+	}
+	return err
+}
+
+// ReadWithFile reads into p, and returns the file that those bytes carry, if any.
+func ReadWithFile(conn *net.UnixConn, p []byte) (int, *os.File, error) {
 	control := make([]byte, unix.CmsgSpace(4))
 	n, controlLength, _, _, err := conn.ReadMsgUnix(p, control)
 	if err != nil {

@@ -34,6 +34,10 @@ func (b *Backend) openRange(ctx context.Context, key objects.Key, r *objects.Ran
 			return obj, err
 		}
 
+		if r == nil && body.offer(ctx) {
+			return body, nil
+		}
+
 		err = body.begin(ctx, r)
 		if err == nil {
 			return body, nil
@@ -80,6 +84,17 @@ func (o *bodyObject) Section(off, n int64) {
 func (o *bodyObject) blocks() (from, to int64) {
 	const size = bodies.BlockSize
 	return o.off / size * size, min((o.end+size-1)/size*size, o.meta.size)
+}
+
+// offer reports whether the caller has opened the body itself; see bodies.Taker.
+func (o *bodyObject) offer(ctx context.Context) bool {
+	take := bodies.TakerOf(ctx)
+	if take == nil {
+		return false
+	}
+
+	sums := func() ([]byte, error) { return o.loadSums(ctx) }
+	return take(bodies.Found{Name: bodies.Name(o.meta.version), Info: o.Info(), Sums: sums})
 }
 
 func (o *bodyObject) begin(ctx context.Context, r *objects.Range) error {
