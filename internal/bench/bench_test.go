@@ -5,10 +5,12 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
@@ -90,6 +92,72 @@ func TestSelectCells(t *testing.T) {
 		if got, err := selectCells(strings.Split(patterns, ",")); err != nil || len(got) != want {
 			t.Errorf("%s: got %v, %v; want %d cells", patterns, got, err, want)
 		}
+	}
+}
+
+// mapWay keeps objects in a map, and passes what it reads through change. It is for one client.
+func mapWay(name string, change func([]byte)) (*objectWay, map[string][]byte) {
+	stored := map[string][]byte{}
+	return objectCalls{
+		put: func(key string, data []byte) error {
+			stored[key] = data
+			return nil
+		},
+		get: func(key string, _ *objects.Range, buffer []byte) error {
+			copy(buffer, stored[key])
+			change(buffer)
+			return nil
+		},
+		delete: func(key string) error {
+			delete(stored, key)
+			return nil
+		},
+	}.way(name, nil), stored
+}
+
+func TestCostRowsFollowMatch(t *testing.T) {
+	b := &bench{ctx: t.Context(), rounds: 2, slot: time.Millisecond, small: true, match: "get 4 KiB, ours, 1 client"}
+	err := b.try(func(b *bench) {
+		ours, _ := mapWay("ours", func([]byte) {})
+		other, untouched := mapWay("other", func([]byte) {})
+		ours.limit = b.plainFileWay()
+		b.compareCosts(costComparison{ours: []*objectWay{ours, other}, peer: b.plainFileWay()}, commonCases()...)
+
+		if len(untouched) > 0 {
+			t.Errorf("got %d objects in a way that is not selected, want none", len(untouched))
+		}
+	})
+	if err != nil || len(b.rows) != 1 {
+		t.Fatalf("got the rows %v and the error %v, want one row", b.rows, err)
+	}
+	if got := b.rows[0]; got.Name != byID+b.match || !(got.Value > 0) || !strings.Contains(got.Detail, "limit") {
+		t.Errorf("got %+v, want the selected row with a ratio and a limit", got)
+	}
+}
+
+func TestCostsRefuseAWrongByte(t *testing.T) {
+	b := &bench{ctx: t.Context(), rounds: 1, small: true}
+	err := b.try(func(b *bench) {
+		ours, _ := mapWay("ours", func(data []byte) { data[len(data)/2]++ })
+		b.compareCosts(costComparison{ours: []*objectWay{ours}, peer: b.plainFileWay()}, putsAndGets(1, 4<<10)...)
+	})
+	if err == nil || len(b.rows) > 0 {
+		t.Errorf("got the rows %v and the error %v, want only an error", b.rows, err)
+	}
+}
+
+func TestCostsAreForOneObject(t *testing.T) {
+	load := objectLoad{Call: callGet, Objects: 20, Clients: 3, Repeats: 4}
+	var calls atomic.Int64
+	load.each(func(int, int) error {
+		calls.Add(1)
+		return nil
+	})
+	if got := load.transfers(); got != 100 || calls.Load() != 100 {
+		t.Errorf("got %d transfers for %d calls, want 100 of each", got, calls.Load())
+	}
+	if got, want := load.with(callGetMany).transfers(), 5*3*trainingBatch; got != want {
+		t.Errorf("get_many: got %d transfers, want %d", got, want)
 	}
 }
 

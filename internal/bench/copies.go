@@ -51,14 +51,12 @@ func compareCopies(b *bench) {
 	minio := b.startMinIOCluster()
 	peer := minio.s3Way()
 
-	for _, size := range []int{100 << 10, segmentSize} {
-		b.compareCosts(costComparison{size: size, clients: 1, calls: []string{"put", "get"}, ours: []*objectWay{ours}, peers: []*objectWay{peer}})
-	}
+	b.compareCosts(costComparison{ours: []*objectWay{ours}, peer: peer}, putsAndGets(1, 100<<10, segmentSize)...)
 
 	// The sweep has yet to free the deleted objects, so this bucket is a new one.
 	const stored = "stored"
 	must(f.agent.api.CreateBucket(b.ctx, wire.CreateBucket{Name: stored, NodeTag: fleetTag, Copies: 3}, timeout))
-	load := objectLoad{Call: "put", Size: segmentSize, Objects: 20, Clients: 1, Series: b.nextSeries()}
+	load := objectLoad{Call: callPut, Size: segmentSize, Objects: 20, Clients: 1, Series: b.nextSeries()}
 	minio.bucket = stored
 	check(minio.makeBucket(b.ctx))
 	peer.measure(load)
@@ -87,7 +85,7 @@ const smallestFile = 128<<10 + 1
 func measureCatchUp(b *bench, name string, files int) {
 	f := b.startFleetAgents()
 	must(f.agent.api.CreateBucket(b.ctx, wire.CreateBucket{Name: s3Bucket, NodeTag: fleetTag, Node: f.nodes[0].name}, timeout))
-	load := objectLoad{Call: "put", Size: smallestFile, Objects: files, Clients: manyClients, Series: b.nextSeries()}
+	load := objectLoad{Call: callPut, Size: smallestFile, Objects: files, Clients: manyClients, Series: b.nextSeries()}
 	b.goWay("bucket", f.agent, s3Bucket, nil).measure(load)
 
 	start := time.Now()

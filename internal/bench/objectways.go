@@ -1,15 +1,10 @@
 package main
 
 import (
-	"bufio"
 	"bytes"
-	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/minio/minio-go/v7"
@@ -28,36 +23,47 @@ type objectCalls struct {
 	delete func(key string) error
 }
 
-func (c objectCalls) way(name string, pids []int) *objectWay {
-	return &objectWay{name: name, pids: pids, prepare: func(l objectLoad) func() error {
-		buffers := make([][]byte, l.Clients)
-		for i := range buffers {
-			if l.Call != "delete" {
-				buffers[i] = append(newBuffer(l.Size)[:0], newData(l.Size)...)
+func (c objectCalls) way(name string, servers []int) *objectWay {
+	// The objects of a size all have the same bytes, and each client keeps its buffer.
+	data, buffers := map[int][]byte{}, map[int][]byte{}
+
+	return &objectWay{name: name, servers: servers, prepare: func(l objectLoad) func() error {
+		if data[l.Size] == nil {
+			data[l.Size] = newData(l.Size)
+		}
+		for client := range l.Clients {
+			if l.Call != callPut && l.Call != callDelete && len(buffers[client]) != l.Size {
+				buffers[client] = newBuffer(l.Size)
 			}
 		}
 		return func() error {
-			return l.each(func(client, i int) error { return c.call(l, i, buffers[client]) })
+			return l.each(func(client, i int) error { return c.call(l, i, data[l.Size], buffers[client]) })
 		}
 	}}
 }
 
-func (c objectCalls) call(l objectLoad, i int, buffer []byte) error {
+func (c objectCalls) call(l objectLoad, i int, data, buffer []byte) error {
+	var part *objects.Range
 	switch l.Call {
-	case "put":
-		return c.put(l.key(i), buffer)
-	case "range":
-		part := objects.Range{Offset: int64(i * 1_234_567 % (l.Size - rangeSize)), Length: rangeSize}
-		return c.get(l.key(i), &part, buffer[:rangeSize])
-	case "delete":
+	case callPut:
+		return c.put(l.key(i), data)
+	case callDelete:
 		return c.delete(l.key(i))
+	case callRange:
+		part = &objects.Range{Offset: int64(i * 1_234_567 % (l.Size - rangeSize)), Length: rangeSize}
+		data, buffer = data[part.Offset:][:rangeSize], buffer[:rangeSize]
 	}
 
-	buffer[0], buffer[l.Size-1] = 0, 0
-	if err := c.get(l.key(i), nil, buffer); err != nil {
+	last := len(data) - 1
+	buffer[0], buffer[last] = ^data[0], ^data[last]
+	if err := c.get(l.key(i), part, buffer); err != nil {
 		return err
 	}
-	return verify(buffer, l.Size)
+
+	if buffer[0] != data[0] || buffer[last] != data[last] || (l.Compare && !bytes.Equal(buffer, data)) {
+		return fmt.Errorf("%s: the bytes differ from those written", l.key(i))
+	}
+	return nil
 }
 
 // readExactly closes a body that must fill the buffer and then end.
@@ -129,8 +135,8 @@ func (s *s3System) ingestionWay() *objectWay {
 	must(s.agent.api.PutIngestion(s.ctx, benchSource, wire.IngestionSpec{Target: s3Bucket}))
 	others := s.goWay(s.name, s.agent, s3Bucket, s.pids)
 
-	return &objectWay{name: s.name + ", ingestion", pids: s.pids, prepare: func(l objectLoad) func() error {
-		if l.Call != "put" {
+	return &objectWay{name: s.name + ", ingestion", servers: s.pids, prepare: func(l objectLoad) func() error {
+		if l.Call != callPut {
 			return others.prepare(l)
 		}
 
@@ -158,41 +164,4 @@ func (s *s3System) ingestAll(all []ingest.Frame) error {
 		return errOf(s.client.StatObject(ctx, s.bucket, last, minio.StatObjectOptions{}))
 	})
 	return nil
-}
-
-// pythonWay starts processes of bench_store.py with the arguments. The first one writes, and all read each object.
-func (b *bench) pythonWay(name string, pids []int, readers int, args ...string) *objectWay {
-	way := &objectWay{name: name, pids: slices.Clone(pids)}
-	var orders []*json.Encoder
-	var answers []*bufio.Reader
-
-	for range readers {
-		cmd := command(b.pythonProgram(), append([]string{filepath.Join(b.scripts, "bench_store.py")}, args...))
-		cmd.Stderr = os.Stderr
-		stdin, stdout := must(cmd.StdinPipe()), must(cmd.StdoutPipe())
-		check(cmd.Start())
-		b.cleanup(cmd.Wait)
-		b.cleanup(stdin.Close)
-
-		way.pids = append(way.pids, cmd.Process.Pid)
-		orders, answers = append(orders, json.NewEncoder(stdin)), append(answers, bufio.NewReader(stdout))
-	}
-
-	ask := func(processes int, l objectLoad) (err error) {
-		for _, order := range orders[:processes] {
-			check(order.Encode(l))
-		}
-		for _, answer := range answers[:processes] {
-			err = cmp.Or(err, errOf(answer.ReadString('\n')))
-		}
-		return err
-	}
-	way.prepare = func(l objectLoad) func() error {
-		check(ask(readers, l.with("prepare")))
-		if l.Call == "get" {
-			return func() error { return ask(readers, l) }
-		}
-		return func() error { return ask(1, l) }
-	}
-	return way
 }
