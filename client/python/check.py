@@ -51,6 +51,7 @@ STORE_TESTS = (
     "tests/test_job.py",
     "tests/test_manual.py",
     "tests/test_metadata.py",
+    "tests/test_object_buffers.py",
     "tests/test_object_calls.py",
     "tests/test_object_file.py",
     "tests/test_object_writer.py",

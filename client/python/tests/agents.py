@@ -68,6 +68,11 @@ def counts(db: framedb.FrameDB, group: str) -> Counter[str]:
     return total
 
 
+def descriptors() -> int:
+    """Return how many descriptors this process has open."""
+    return len(list(Path("/proc/self/fd").iterdir()))
+
+
 def reserve_port() -> socket.socket:
     """Return a socket that keeps a free port from others. It does not listen, so a server of the test can."""
     reserved = socket.socket()

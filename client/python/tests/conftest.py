@@ -17,6 +17,7 @@ from numbered import KINDS, Numbered
 
 import framedb
 from framedb._jobs.workers import part_health
+from framedb._transport import localpool
 
 _SOURCE = str(ROOT / "client" / "python" / "src")
 _REAL_LIMITS = time_limits.extend()
@@ -104,6 +105,14 @@ def remote(agent: Agent) -> Iterator[framedb.FrameDB]:
     with framedb.connect(agent.tcp, retry_for=120) as db:
         db._client._discover = lambda _: None
         yield db
+
+
+@pytest.fixture(params=["connection", "http"])
+def way(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> str:
+    """How gets and puts on the agent's socket travel: on a local connection where they can, or all over HTTP."""
+    if request.param == "http":
+        monkeypatch.setattr(localpool.Pool, "take", lambda *_: None)
+    return request.param
 
 
 @pytest.fixture(scope="module")

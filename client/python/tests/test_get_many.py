@@ -17,6 +17,8 @@ import framedb
 from framedb._dataset import ObjectDataset
 from framedb._storage import get_many
 
+pytestmark = pytest.mark.usefixtures("way")
+
 
 def outcomes(results: list[bytes | framedb.Error]) -> list[Any]:
     return [result.code if isinstance(result, framedb.Error) else result for result in results]
@@ -30,7 +32,7 @@ def singles(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     return keys
 
 
-def test_get_many_answers_each_key_in_its_place(folder: Folder, singles: list[str]) -> None:
+def test_get_many_answers_each_key_in_its_place(folder: Folder, singles: list[str], way: str) -> None:
     files = {"a": b"1\n2", "ü + %": b"", "body": bytes(200_000), "huge": bytes((4 << 20) + 1)}
     folder.put(files)
     names = ["body", "none", "a", "..", "\udc80", "n" * 300, "huge", "ü + %", "a"]
@@ -46,7 +48,7 @@ def test_get_many_answers_each_key_in_its_place(folder: Folder, singles: list[st
         b"1\n2",
     ]
     assert isinstance(got[1], framedb.NotFoundError)
-    assert singles == [f"{folder.name}/huge"]
+    assert singles == ([f"{folder.name}/huge"] if way == "http" else [])
     assert folder.objects.get_many([]) == []
 
 
@@ -63,6 +65,7 @@ def test_get_many_splits_a_long_list_and_keeps_its_connection(folder: Folder, si
     assert idle == kept
 
 
+@pytest.mark.parametrize("way", ["http"], indirect=True)
 def test_get_many_gets_what_a_broken_answer_lacks(
     folder: Folder, singles: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -13,7 +13,7 @@ from pathlib import Path
 import framedb
 
 PACKAGE = Path(framedb.__file__).parent
-BASICS = {"_errors", "_fork", "_optional", "_values"}
+BASICS = {"_errors", "_fork", "_libc", "_optional", "_values"}
 
 # What each subpackage may import beside the basics. The other modules at the top put the subjects together.
 MAY_IMPORT = {
@@ -89,6 +89,7 @@ def test_import_of_the_package_leaves_slow_modules_for_later() -> None:
         "framedb._storage.clusters",
         "framedb._storage.copies",
         "framedb._storage.local",
+        "framedb._storage.mapping",
         "framedb._storage.upload",
     }
     assert not loaded & (slow | ours)

@@ -21,6 +21,8 @@ import framedb
 from framedb._storage.aio import AsyncObjects
 from framedb._storage.upload import StreamedPut
 
+pytestmark = pytest.mark.usefixtures("way")
+
 DATA = random.Random(1).randbytes(3 << 20)
 
 

@@ -15,6 +15,8 @@ import framedb
 from framedb._storage import copies
 from framedb._transport.http import Agent, NoResponseError
 
+pytestmark = pytest.mark.usefixtures("way")
+
 ODD_NAMES = ["a b", "100%", "%41", "what?", "#1", "a+b&c=d", "été"]
 
 
@@ -92,6 +94,7 @@ def test_bad_condition_is_refused(db: framedb.FrameDB, options: dict[str, Any]) 
     assert e.value.field == "if_match"
 
 
+@pytest.mark.parametrize("way", ["http"], indirect=True)
 def test_conditional_put_is_not_repeated_after_a_lost_answer(
     db: framedb.FrameDB, prefix: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:

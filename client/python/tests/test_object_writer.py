@@ -20,6 +20,8 @@ from framedb._storage.upload import StreamedPut
 from framedb._transport.client import Client
 from framedb._transport.http import Agent
 
+pytestmark = pytest.mark.usefixtures("way")
+
 DATA = random.Random(1).randbytes(3 << 20)
 SIZES = pytest.mark.parametrize("size", [10, len(DATA)], ids=["buffered", "streamed"])
 

@@ -20,6 +20,8 @@ from agents import Agent
 import framedb
 from framedb._transport.client import Client
 
+pytestmark = pytest.mark.usefixtures("way")
+
 LARGE = bytes(range(256)) * (3 << 12)  # 3 MiB
 
 

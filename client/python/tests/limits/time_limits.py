@@ -16,6 +16,7 @@ _CONSTANTS = {
     "_transport.client": ["_PROBE_TIMEOUT"],
     "_transport.cluster": ["_SENTINEL_TIMEOUT"],
     "_transport.http": ["_ALIVE_TIMEOUT", "_CONNECT_TIMEOUT"],
+    "_transport.localpool": ["_PATIENCE"],
     "_transport.redis": ["_TIMEOUT"],
     "_transport.tls": ["_CONNECT_TIMEOUT"],
 }

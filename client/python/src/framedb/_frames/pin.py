@@ -14,7 +14,7 @@ import sys
 from collections.abc import Callable
 from typing import Any, TypeVar
 
-from .libc import PROT_NONE, load_libc
+from .._libc import PROT_NONE, address_of, load_libc
 
 T = TypeVar("T")
 
@@ -73,7 +73,7 @@ class _Pages:
         """Copy the pages, in the parent. Without memory for that, `copy` stays 0."""
         if self.copy:
             return
-        libc, address = load_libc(), _address(self._data)
+        libc, address = load_libc(), address_of(self._data)
         self._unmap = libc.munmap
         self.start = address - address % mmap.PAGESIZE
         end = address + len(self._data)
@@ -114,17 +114,6 @@ def _in_child() -> None:
         load_libc().mprotect(pages.start, pages.length, PROT_NONE)
     for pages in inherited:
         pages.replace()
-
-
-def _address(data: memoryview) -> int:
-    """Return the address of a view's first byte. ctypes itself tells that only of writable views."""
-    import ctypes
-
-    buffer = (ctypes.c_size_t * 16)()  # room for a Py_buffer, which begins with the address
-    ctypes.pythonapi["PyObject_GetBuffer"](ctypes.py_object(data), buffer, 0)
-    address = int(buffer[0])
-    ctypes.pythonapi["PyBuffer_Release"](buffer)
-    return address
 
 
 if hasattr(os, "register_at_fork"):

@@ -22,9 +22,9 @@ from collections.abc import Callable, Mapping
 from typing import NamedTuple, TypeAlias, TypeVar
 
 from .._errors import Error, OutcomeUnknownError
+from .._libc import HUGE_PAGE, use_huge_pages
 from .._transport.http import Agent
 from .._transport.redis import FileCopy
-from .libc import HUGE_PAGE, use_huge_pages
 from .memory import FEATURE_WRITERS, MAX_KEYS, WITH_FORMATS, Master, dial, pack_string
 
 T = TypeVar("T")

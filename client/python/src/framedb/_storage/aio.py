@@ -55,6 +55,12 @@ class _Calls:
         if self._cancelled.is_set():
             raise Error("the transfer was cancelled")
 
+    async def join(self) -> None:
+        """Wait until the thread of a cancelled call has ended, and drop its result."""
+        if self._latest and not self._latest.done():
+            with contextlib.suppress(Exception):
+                await asyncio.wrap_future(self._latest)
+
     async def release(self, close: Callable[[], object]) -> None:
         """Free what the calls have used. If a cancelled one still runs, leave that to its thread."""
         if self._latest and not self._latest.done():
@@ -104,6 +110,19 @@ class AsyncObjects:
     async def get(self, key: str) -> bytes:
         """Return an object; see `Objects.get`."""
         return await self._run(self._objects.get, key)
+
+    async def get_into(self, key: str, buffer: Any) -> int:
+        """Write an object to a buffer; see `Objects.get_into`. A cancellation waits until the writing has ended."""
+        calls = _Calls(self._threads)
+        try:
+            return await calls.run(self._objects.get_into, key, buffer)
+        except asyncio.CancelledError:
+            await calls.join()  # the program may reuse the buffer next
+            raise
+
+    async def view(self, key: str) -> memoryview:
+        """Return an object as a read-only memoryview; see `Objects.view`."""
+        return await self._run(self._objects.view, key)
 
     async def get_many(self, keys: Iterable[str]) -> builtins.list[bytes | Error]:
         """Return the objects of some keys; see `Objects.get_many`."""

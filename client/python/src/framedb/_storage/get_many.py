@@ -12,17 +12,23 @@ from typing import Any
 from .._errors import Error, NotFoundError, error_from_json, invalid
 from .._transport.client import Client
 from .._transport.http import Agent
+from .._transport.localconn import MAX_KEY
+from . import connection as local_connection
 from .object_values import check_utf8
 
 _MAX_KEYS = 1000
-_MAX_KEY = 255  # bytes
 _MAX_LINE = 64 << 10
 _CONTENT_TYPE = "application/vnd.framedb.objects"
 _ABOUT_ONE_KEY = ("not_found", "invalid_argument", "forbidden", "conflict", "precondition_failed", "corrupt")
 
 
-def get_many(client: Client, target: str, keys: Iterable[str], get: Callable[[str], bytes]) -> list[bytes | Error]:
-    """Return the bytes or the error of each key. `get` reads an object that the batch does not bring."""
+def get_many(
+    client: Client, instance: str, target: str, keys: Iterable[str], get: Callable[[str], bytes]
+) -> list[bytes | Error]:
+    """Return the bytes or the error of each key. `get` reads an object that the batch does not bring.
+
+    `instance` is the path of the instance's objects, and `target` that of the request over HTTP.
+    """
     if isinstance(keys, (str, bytes)) or not isinstance(keys, Iterable):
         raise invalid("keys", f"{keys!r:.100} is not a list of keys: give one such as ['a.jpg', 'b.jpg']")
     wanted = list(keys)
@@ -34,10 +40,13 @@ def get_many(client: Client, target: str, keys: Iterable[str], get: Callable[[st
     for start in range(0, len(wanted), _MAX_KEYS):
         page = [key for key in dict.fromkeys(wanted[start : start + _MAX_KEYS]) if key not in found]
         if page:
-            found.update(_ask(client, target, page))
+            found.update(client.run(partial(local_connection.get_many, instance, page)))
+        if rest := [key for key in page if key not in found]:
+            found.update(_ask(client, target, rest))
 
         for key in page:
-            if key not in found:
+            result = found.get(key)
+            if result is None or (isinstance(result, Error) and not _is_about_one_key(result)):
                 found[key] = _get_alone(get, key)
 
     return [found[key] for key in wanted]
@@ -51,7 +60,7 @@ def _unsendable(key: str) -> Error | None:
         return e
 
     size = len(key.encode())
-    return invalid("key", f"it has {size} bytes: at most {_MAX_KEY} are allowed") if size > _MAX_KEY else None
+    return invalid("key", f"it has {size} bytes: at most {MAX_KEY} are allowed") if size > MAX_KEY else None
 
 
 def _is_about_one_key(error: Error) -> bool:
@@ -89,7 +98,7 @@ def _open(target: str, body: bytes, timeout: float, agent: Agent) -> tuple[Agent
 
 
 def _entries(response: http.client.HTTPResponse) -> Iterator[tuple[str, bytes | Error]]:
-    """Yield the objects and their own errors until the response ends or breaks."""
+    """Yield the objects and their errors until the response ends or breaks."""
     with contextlib.suppress(OSError, ValueError, http.client.HTTPException):
         while line := response.readline(_MAX_LINE):
             fields = json.loads(line)
@@ -97,8 +106,5 @@ def _entries(response: http.client.HTTPResponse) -> Iterator[tuple[str, bytes | 
             if len(data) < fields["size"]:
                 return
 
-            if "error" not in fields:
-                yield fields["key"], data
-            elif _is_about_one_key(error := error_from_json(fields["error"])):
-                yield fields["key"], error
+            yield fields["key"], error_from_json(fields["error"]) if "error" in fields else data
         response.read()  # only this frees the connection if the answer has a length

@@ -44,8 +44,21 @@ class ObjectInfo:
     @classmethod
     def of(cls, told: Mapping[str, Any]) -> ObjectInfo:
         """Read an agent's answer."""
-        names = ("key", "size", "checksum", "content_type", "created", "modified", "expires", "damaged", "linked")
-        return cls(**{name: told[name] for name in names if name in told}, meta=told.get("user") or {})
+        info = cls.__new__(cls)  # a frozen class's __init__ makes a call for each field, which a small put would feel
+        vars(info).update(
+            key=told["key"],
+            size=told["size"],
+            checksum=told.get("checksum", ""),
+            content_type=told.get("content_type", ""),
+            created=told.get("created", ""),
+            modified=told.get("modified", ""),
+            expires=told.get("expires", ""),
+            meta=told.get("user") or {},
+            damaged=told.get("damaged", False),
+            linked=told.get("linked", False),
+            is_folder=False,
+        )
+        return info
 
 
 def as_bytes(chunk: Any) -> memoryview:
@@ -55,6 +68,47 @@ def as_bytes(chunk: Any) -> memoryview:
     except (TypeError, ValueError) as e:
         raise invalid("content", f"it gives a {type(chunk).__name__}: give bytes, and open files with 'rb'") from e
     return view.cast("B") if view.c_contiguous and view.nbytes else memoryview(view.tobytes())
+
+
+def writable_bytes(buffer: Any) -> memoryview:
+    """Return the bytes of a buffer that a get is to fill."""
+    dtype = getattr(buffer, "dtype", None)
+    if getattr(dtype, "hasobject", False):
+        raise invalid("buffer", "it holds Python objects, which bytes would destroy: give an array of numbers")
+    if dtype is not None and getattr(dtype, "kind", "") in ("M", "m", "V"):  # numpy does not export all of these
+        buffer = buffer.view(f"V{dtype.itemsize}")
+
+    try:
+        view = memoryview(buffer)
+    except (TypeError, ValueError) as e:
+        raise invalid("buffer", f"it is a {type(buffer).__name__}: give a bytearray or a numpy array") from e
+
+    with view:
+        if view.readonly:
+            raise invalid("buffer", "it is read-only: give a bytearray or a writable array")
+        if not view.c_contiguous:
+            raise invalid("buffer", "it is not C-contiguous: give an array without gaps, in row-major order")
+        if view.format.lstrip("@=<>!") == "O":
+            raise invalid("buffer", "it holds Python objects, which bytes would destroy: give an array of numbers")
+        return view.cast("B") if view.nbytes else memoryview(bytearray())
+
+
+def check_room(buffer: memoryview, size: int) -> None:
+    """Refuse a buffer that is too small for an object."""
+    if size > len(buffer):
+        raise invalid("buffer", f"it has {len(buffer)} bytes, and the object has {size}: give a larger one")
+
+
+def check_key(key: str) -> None:
+    """Refuse a key that is not a text, or that would lead to another route."""
+    if not isinstance(key, str):
+        raise invalid("key", f'{key!r:.100} is not a text: give a str, such as "clips/1.mp4"')
+    if not key.isascii():
+        check_utf8("key", key)
+
+    parts = key.split("/")
+    if not key or "." in parts or ".." in parts:
+        raise invalid("key", f'{key!r} is not a valid key: give 1 to 255 bytes without a part "." or ".."')
 
 
 def etag(name: str, checksum: str) -> str:
@@ -94,10 +148,11 @@ def put_headers(
     if_match: str | None = None,
 ) -> dict[str, str]:
     """Return the headers for the options of a put."""
-    if content_type is None:
-        content_type = "application/octet-stream"
-
-    headers = {"Content-Type": header_value("content_type", content_type), **meta_headers(meta or {})}
+    headers = {"Content-Type": "application/octet-stream"}
+    if content_type is not None:
+        headers["Content-Type"] = header_value("content_type", content_type)
+    if meta:
+        headers |= meta_headers(meta)
     if ttl is not None:
         headers["X-Framedb-Ttl"] = f"{float(ttl):f}s"
     return headers | condition_headers(if_absent, if_match)

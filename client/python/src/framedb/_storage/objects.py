@@ -20,6 +20,7 @@ from .._transport.http import DESCRIPTOR_HEADER, Agent, Response, read_body
 from .._transport.replicas import confirmed, replicated
 from .._transport.settings import read_token
 from .._values import header_text
+from . import connection as local_connection
 from .folder import Folder
 from .object_file import BufferedObjectFile, ObjectFile
 from .object_values import (
@@ -27,11 +28,14 @@ from .object_values import (
     ObjectInfo,
     Progress,
     as_bytes,
+    check_key,
+    check_room,
     check_utf8,
     condition_headers,
     etag,
     is_conditional,
     put_headers,
+    writable_bytes,
 )
 from .warm import WarmNode, warm
 
@@ -43,6 +47,7 @@ if TYPE_CHECKING:  # each is imported at its first use
 _CHUNK_SIZE = 1 << 20
 _LARGEST_READ = 1 << 30
 _FILE_BUFFER = 64 << 10
+_LARGEST_COPIED_VIEW = 128 << 10  # a bucket has no file for such an object, and a copy is cheaper than a mapping
 _ORIGINAL_HEADER = "X-Framedb-Original"  # the passed file is the user's own, which a link shows
 
 _log = logging.getLogger("framedb")
@@ -81,12 +86,7 @@ class Objects:
         """Raise an error to end a put before its next bytes. Each put of asyncio replaces it, in a copy of self."""
 
     def _object_path(self, key: str) -> str:
-        if not isinstance(key, str):
-            raise invalid("key", f'{key!r:.100} is not a text: give a str, such as "clips/1.mp4"')
-        check_utf8("key", key)
-
-        if not key or any(part in (".", "..") for part in key.split("/")):
-            raise invalid("key", f'{key!r} is not a valid key: give 1 to 255 bytes without a part "." or ".."')
+        check_key(key)
         return f"{self._base}/{quote(key)}"
 
     def put(
@@ -119,14 +119,15 @@ class Objects:
         With `if_absent`, it raises ConflictError if the key has an object. With `if_match`, it does so unless the key
         has an object with that checksum. If the answer to such a put is lost, it raises OutcomeUnknownError.
         """
-        self._object_path(key)  # refuses an invalid key before its extension is read
+        check_key(key)  # refuses an invalid key before its extension is read
         if isinstance(content, str):
             raise invalid("content", "a str could be a file name or the content: give a pathlib.Path or bytes")
-        if content_type is None:
+        is_path = type(content) is not bytes and isinstance(content, os.PathLike)  # the second test is slow
+        if content_type is None and is_path:
             content_type = _content_type(key, content)
         headers = put_headers(content_type, ttl, meta, if_absent, if_match)
-        if isinstance(content, os.PathLike):
-            with open(content, "rb") as file:
+        if is_path:
+            with open(content, "rb") as file:  # type: ignore[arg-type]
                 return self._put(key, file, headers, progress, replicas)
 
         info = self._put(key, content, headers, progress, replicas)
@@ -140,16 +141,27 @@ class Objects:
         if isinstance(content, (bytes, bytearray, memoryview)) or hasattr(content, "__array_interface__"):
             content = as_bytes(content)
         start, size = _measure(content)
-        if size is not None:
-            headers["Content-Length"] = str(size)
-        target = replicated(self._object_path(key), replicas)
+        query, timeout = replicated("", replicas), self._client.settings.timeout
+        may_be_local = not (query or progress) and size is not None and local_connection.can_put(content, size)
 
-        def send(agent: Agent) -> ObjectInfo:
+        def rewind() -> None:
             self._check_cancelled()
             if start is not None and hasattr(content, "seek"):
                 content.seek(start)
+
+        def send(agent: Agent) -> ObjectInfo:
+            if may_be_local and size is not None:
+                rewind()
+                info = local_connection.put(
+                    self._base, key, headers, content, size, self._check_cancelled, timeout, agent
+                )
+                if info is not None:
+                    return info
+
+            rewind()
             body = _chunks(content, size, progress, self._check_cancelled)
-            response = agent.request("PUT", target, body, headers, self._client.settings.timeout, once=start is None)
+            fields = headers if size is None else {**headers, "Content-Length": str(size)}
+            response = agent.request("PUT", self._object_path(key) + query, body, fields, timeout, once=start is None)
             return ObjectInfo.of(confirmed(response, replicas).json())
 
         try:
@@ -160,7 +172,50 @@ class Objects:
 
     def get(self, key: str) -> bytes:
         """Return an object. Raises NotFoundError."""
+        data: bytes | None = self._client.run(partial(local_connection.get, self._base, key, None))
+        if data is not None:
+            return data
         return b"".join(self._stream(key, "", 0, None, piece=_LARGEST_READ))  # join does not copy a single piece
+
+    def get_into(self, key: str, buffer: Any) -> int:
+        """Write an object to the start of a buffer, such as a bytearray or a numpy array, and return its size.
+
+        Raises InvalidArgumentError, and changes nothing, if the buffer is too small, read-only or not C-contiguous.
+        Raises NotFoundError. If a transfer fails halfway, the buffer may have a part of the object.
+        """
+        with writable_bytes(buffer) as target:
+            size: int | None = self._client.run(partial(local_connection.get, self._base, key, target))
+            if size is not None:
+                return size
+
+            # The stream reports the object's size before it yields a piece.
+            pieces = self._stream(key, "", 0, None, progress=lambda _, total: check_room(target, total or 0))
+            size = 0
+            with contextlib.closing(pieces):
+                for piece in pieces:
+                    target[size : size + len(piece)] = piece
+                    size += len(piece)
+            return size
+
+    def view(self, key: str) -> memoryview:
+        """Return an object as a read-only memoryview, which keeps its version and needs no `close`.
+
+        On the node of its bucket, this maps the file that `open` gives, so only the pages that you touch are read.
+        It is a copy elsewhere, for an object of up to 128 KiB, for a linked file and in a cluster.
+
+        Raises NotFoundError.
+        """
+        from .mapping import map_file
+
+        found = self._find_file(key, "", "present")
+        with found.file or contextlib.nullcontext():
+            size = int(found.headers["Content-Length"])
+            is_original = _ORIGINAL_HEADER in found.headers  # its truncation would kill the reader of a mapping
+            if found.file is not None and size > _LARGEST_COPIED_VIEW and not is_original:
+                mapped = map_file(found.file.fileno(), size)
+                if mapped is not None:
+                    return mapped
+        return memoryview(self.get(key))
 
     def get_many(self, keys: Iterable[str]) -> builtins.list[bytes | Error]:
         """Return the objects of some keys, in that order. One request brings up to 1,000 of them.
@@ -170,7 +225,7 @@ class Objects:
         """
         from .get_many import get_many
 
-        return get_many(self._client, self._get_many, keys, self.get)
+        return get_many(self._client, self._base, self._get_many, keys, self.get)
 
     def download(self, key: str, target: os.PathLike[str] | IO[bytes], progress: Progress | None = None) -> None:
         """Write an object to a path or an open file.
@@ -251,7 +306,7 @@ class Objects:
         headers = put_headers(**options)
         target = replicated(self._object_path(key), replicas)
         return Upload(
-            put_whole=lambda content: self._put(key, content, dict(headers), None, replicas),
+            put_whole=lambda content: self._put(key, content, headers, None, replicas),
             begin_stream=partial(StreamedPut.begin, self._client, target, headers, replicas),
             check_cancelled=self._check_cancelled,
         )
@@ -472,7 +527,7 @@ class Objects:
         """
         from .copies import copy
 
-        self._object_path(key)  # refuses an invalid key
+        check_key(key)
         target = Objects(self._client, into or self.id)._object_path(new_key)
         return copy(self._client, f"{self.id}/{quote(key)}", target, condition_headers(if_absent, if_match), replicas)
 
@@ -592,13 +647,12 @@ def _split(content: Any, size: int | None) -> Iterator[Any]:
         yield from content
 
 
-def _content_type(key: str, content: Content) -> str | None:
+def _content_type(key: str, file: Any) -> str | None:
     """Guess a file's type from the last extension. `x.json.gz` is not JSON, because readers get no encoding."""
-    if isinstance(content, os.PathLike):
-        import mimetypes  # it reads the system's tables, which few programs need
+    import mimetypes  # it reads the system's tables, which few programs need
 
-        for name in (key, os.fsdecode(content)):
-            kind, encoding = mimetypes.guess_type("file" + os.path.splitext(name)[1])
-            if kind and not encoding:
-                return kind
+    for name in (key, os.fsdecode(file)):
+        kind, encoding = mimetypes.guess_type("file" + os.path.splitext(name)[1])
+        if kind and not encoding:
+            return kind
     return None

@@ -16,6 +16,7 @@ from urllib.parse import unquote
 
 from .._errors import Error, UnavailableError, error_from_json
 from .dead_peer import keep_alive
+from .localpool import Pool
 from .patience import patient_response
 from .settings import Address, Settings, dial_unix, read_token
 
@@ -136,6 +137,7 @@ class Agent:
         self._settings = settings
         self.token = read_token(settings.token_file)
         self._lock = threading.Lock()
+        self.local = Pool(settings.timeout)  # only a unix socket has local connections
         self._idle: list[_Connection] = []
 
     def dial(self, timeout: float) -> socket.socket:
@@ -305,6 +307,7 @@ class Agent:
             idle, self._idle = self._idle, []
         for connection in idle:
             connection.close()
+        self.local.close()
 
     def __del__(self) -> None:
         if hasattr(self, "_idle"):

@@ -11,7 +11,7 @@ from typing import Any
 
 from .dead_peer import check_peer
 
-_LONGEST_WAIT = 11 * 60.0  # an agent gives a store ten minutes
+LONGEST_WAIT = 11 * 60.0  # an agent gives a store ten minutes
 
 
 class _PatientReader(io.RawIOBase):
@@ -20,7 +20,7 @@ class _PatientReader(io.RawIOBase):
     def __init__(self, sock: socket.socket, file: io.IOBase, is_alive: Callable[[], bool]) -> None:
         self._sock, self._is_alive = sock, is_alive
         self._file = file  # it keeps the socket open
-        self._deadline = time.monotonic() + _LONGEST_WAIT
+        self._deadline = time.monotonic() + LONGEST_WAIT
 
     def readable(self) -> bool:
         return True

@@ -8,7 +8,7 @@ from typing import Any
 
 HUGE_PAGE = 2 << 20
 PROT_NONE = 0
-_MAP_FIXED, _MADV_COLLAPSE = 0x10, 25  # of Linux
+MAP_FIXED, _MADV_COLLAPSE = 0x10, 25  # of Linux
 
 
 @functools.cache
@@ -30,6 +30,17 @@ def load_libc() -> Any:
         return None
 
 
+def address_of(data: memoryview) -> int:
+    """Return the address of a view's first byte. ctypes itself tells that only of writable views."""
+    import ctypes
+
+    buffer = (ctypes.c_size_t * 16)()  # room for a Py_buffer, which begins with the address
+    ctypes.pythonapi["PyObject_GetBuffer"](ctypes.py_object(data), buffer, 0)
+    address = int(buffer[0])
+    ctypes.pythonapi["PyBuffer_Release"](buffer)
+    return address
+
+
 def use_huge_pages(file: int, offset: int, length: int) -> None:
     """Move a range of a memory file into huge pages, if the kernel can. Each of them must have been written to.
 
@@ -42,6 +53,6 @@ def use_huge_pages(file: int, offset: int, length: int) -> None:
     if reserved == -1:
         return
     aligned = reserved + -reserved % HUGE_PAGE
-    if libc.mmap(aligned, length, mmap.PROT_READ, mmap.MAP_SHARED | _MAP_FIXED, file, offset) != -1:
+    if libc.mmap(aligned, length, mmap.PROT_READ, mmap.MAP_SHARED | MAP_FIXED, file, offset) != -1:
         libc.madvise(aligned, length, _MADV_COLLAPSE)
     libc.munmap(reserved, length + HUGE_PAGE)
