@@ -21,20 +21,22 @@ func TestRESTPassesStoreSuiteOnABucket(t *testing.T) {
 	tiertest.Slow(t)
 	database := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0")
 	for name, place := range buckettest.Places(t) {
-		t.Run(name, func(t *testing.T) { testStoreSuiteOnABucket(t, database, place) })
+		t.Run(name, func(t *testing.T) {
+			apitest.EachWay(t, func(t *testing.T, way apitest.Way) { testStoreSuiteOnABucket(t, database, place, way) })
+		})
 	}
 }
 
-func testStoreSuiteOnABucket(t *testing.T, database *mysqltest.Server, place buckettest.Place) {
+func testStoreSuiteOnABucket(t *testing.T, database *mysqltest.Server, place buckettest.Place, way apitest.Way) {
 	var direct func(wire.FrameDBID) *objects.Store
 	agent := apitest.StartWithStores(t, place.Stores, func(cfg *httpapi.Config) { direct = cfg.Objects.Store })
 
 	var n atomic.Int64
 	objecttest.Run(t, objecttest.Backend{
 		Open: func(t testing.TB) (*objects.Store, objecttest.RawAccess) {
-			id := wire.FrameDBID(fmt.Sprint("t", n.Add(1)))
+			id := wire.FrameDBID(fmt.Sprintf("%s-%d", way, n.Add(1))) // both ways share the store
 			raw := agent.BucketIn(place, id, database)
-			return objects.New(swept{rest(t, agent.URL, id), direct(id)}), raw
+			return objects.New(swept{way.To(t, agent.Socket, nil).Backend(id), direct(id)}), raw
 		},
 		Exclusive: true, InHeap: place.IsStore(), Limits: []int64{bodies.MaxInline}, Largest: 1<<20 + 7,
 	})

@@ -19,6 +19,7 @@ import (
 	"github.com/framedb/framedb/client/objects/redisstore"
 	"github.com/framedb/framedb/client/objects/reststore"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/apitest"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/objecttest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
@@ -75,8 +76,12 @@ func rest(t testing.TB, base string, id wire.FrameDBID) *reststore.Backend {
 func TestRESTPassesStoreSuiteOnMariaDB(t *testing.T) {
 	tiertest.Slow(t)
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0")
+	apitest.EachWay(t, func(t *testing.T, way apitest.Way) { testStoreSuiteOnMariaDB(t, s, way) })
+}
+
+func testStoreSuiteOnMariaDB(t *testing.T, s *mysqltest.Server, way apitest.Way) {
 	a := newAPI(t)
-	base := a.tcp()
+	socket := a.socket()
 	var n atomic.Int64
 	objecttest.Run(t, objecttest.Backend{
 		Open: func(t testing.TB) (*objects.Store, objecttest.RawAccess) {
@@ -87,7 +92,7 @@ func TestRESTPassesStoreSuiteOnMariaDB(t *testing.T) {
 			if found, err := direct.Exists(t.Context(), "o"); found || err != nil { // makes the tables, for old clients
 				t.Fatal(found, err)
 			}
-			return objects.New(swept{rest(t, base, id), direct}), objecttest.SQL{DB: db}
+			return objects.New(swept{way.To(t, socket, nil).Backend(id), direct}), objecttest.SQL{DB: db}
 		},
 		Limits:  []int64{1 << 20, 6<<20 - 4<<10},
 		Largest: 8<<20 + 3<<20 + 7,
@@ -123,10 +128,14 @@ func (f fixedMaster) Redis(context.Context) (*redis.Client, error) { return f.Cl
 // for each test.
 func TestRESTPassesStoreSuiteOnRedis(t *testing.T) {
 	tiertest.Slow(t)
+	apitest.EachWay(t, testStoreSuiteOnRedis)
+}
+
+func testStoreSuiteOnRedis(t *testing.T, way apitest.Way) {
 	s := redistest.Start(t, "--databases", "100")
 	opened := &stores{by: map[wire.FrameDBID]*objects.Store{}}
 	a := newAPI(t, func(cfg *httpapiConfig) { cfg.Objects = opened })
-	base := a.tcp()
+	socket := a.socket()
 	const partSize = 2 * redisstore.BlockSize // smaller than in production, to keep the tests fast
 	var n atomic.Int64
 	objecttest.Run(t, objecttest.Backend{
@@ -138,7 +147,7 @@ func TestRESTPassesStoreSuiteOnRedis(t *testing.T) {
 			direct := objects.New(redisstore.New(redisstore.Config{Master: fixedMaster{rdb}, UploadTTL: 20 * time.Second, ReadGrace: 100 * time.Millisecond, PartSize: partSize}))
 			id := wire.FrameDBID(fmt.Sprint("t", opts.DB))
 			opened.set(id, direct)
-			return objects.New(swept{rest(t, base, id), direct}), objecttest.Redis{Client: rdb}
+			return objects.New(swept{way.To(t, socket, nil).Backend(id), direct}), objecttest.Redis{Client: rdb}
 		},
 		Limits:  []int64{redisstore.BlockSize, partSize},
 		Largest: partSize + 5<<20,

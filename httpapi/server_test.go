@@ -50,13 +50,19 @@ func (a *api) tcp() string {
 // unix serves on a unix socket and returns a client for it.
 func (a *api) unix() *http.Client {
 	a.t.Helper()
+	return clientOf(a.t, a.socket())
+}
+
+// socket serves on a unix socket and returns its path.
+func (a *api) socket() string {
+	a.t.Helper()
 	path := filepath.Join(shortDir(a.t), "agent.sock")
 	l, err := httpapi.ListenUnix(path)
 	if err != nil {
 		a.t.Fatal(err)
 	}
 	a.serve(l)
-	return clientOf(a.t, path)
+	return path
 }
 
 func clientOf(t testing.TB, path string) *http.Client {

@@ -176,7 +176,7 @@ func TestRoutesOfReaderRoleAreReadOnly(t *testing.T) {
 		if role := a.server.Roles()[e.String()]; role != "anyone" && role != "reader" || e.route == "/v1/events" {
 			continue
 		}
-		if strings.HasSuffix(e.route, "/connection") { // it needs a socket; see TestLocalConnectionFollowsItsToken
+		if strings.HasSuffix(e.route, "/connection") { // it needs a socket; see testConnectionFollowsItsToken
 			continue
 		}
 		t.Run(e.String(), func(t *testing.T) {

@@ -53,7 +53,7 @@ test-wide: browser sandbox ## Run what the gate leaves out: all tests on Kuberne
 test-sqlite: setup ## Run the suites of objects, buckets, links, jobs and backups again, on SQLite
 	@export FRAMEDB_TEST_ENGINE=sqlite; \
 	{ go test -json -vet=off ./internal/storage/buckets ./internal/storage/links ./internal/jobs; \
-	  go test -json -vet=off -run TestBackupOfABucket ./internal/storage/backup; } | internal/dev/summarize.py
+	  go test -json -vet=off -run 'TestBackupOfABucket|TestRESTPassesStoreSuiteOnABucket|TestLocalConnection$$' ./internal/storage/backup ./httpapi; } | internal/dev/summarize.py
 
 .PHONY: test-go-store test-go-both test-go-system test-go-gate test-go-wide
 test-go-store:

@@ -104,7 +104,7 @@ func (c *Call) abandon() bool {
 
 // Finish ends a call whose replies have been read completely.
 func (c *Call) Finish() {
-	if !c.unwatch() || c.isSpoiled || len(c.unread) > 0 || c.file != nil {
+	if !c.unwatch() || c.isSpoiled || len(c.unread) > 0 || len(c.files) > 0 {
 		c.Fail(nil)
 		return
 	}
@@ -117,8 +117,8 @@ func (c *Call) Finish() {
 func (c *Call) Fail(err error) {
 	c.unwatch()
 	c.socket.Close()
-	if c.file != nil {
-		c.file.Close()
+	for _, file := range c.files {
+		file.Close()
 	}
 
 	if errors.Is(err, os.ErrDeadlineExceeded) {

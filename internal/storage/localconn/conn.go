@@ -2,12 +2,10 @@ package localconn
 
 import (
 	"errors"
-	"io"
 	"net"
 	"os"
 	"time"
 
-	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/internal/storage/localfile"
 )
 
@@ -30,8 +28,8 @@ type Conn struct {
 	takesFiles bool
 
 	in     []byte
-	unread []byte   // the rest of in
-	file   *os.File // it has come with in, for a message in unread
+	unread []byte     // the rest of in
+	files  []*os.File // they have come with in, for the next messages of the kind File
 
 	out []byte // queued messages
 }
@@ -102,26 +100,16 @@ func (c *Conn) Flush() error {
 //
 // Errors: ErrMalformed, also for a File whose descriptor this process could not take; those of the socket.
 func (c *Conn) Receive() (Message, error) {
-	var head [headSize]byte
-	if _, err := io.ReadFull(c, head[:]); err != nil {
-		return Message{}, err
-	}
-	m, keyLength, extraLength, err := parseHead(&head)
+	m, err := readMessage(c)
 	if err != nil {
 		return Message{}, err
 	}
 
-	rest := make([]byte, keyLength+extraLength)
-	if _, err := io.ReadFull(c, rest); err != nil {
-		return Message{}, err
-	}
-	m.Key, m.Extra = objects.Key(rest[:keyLength]), rest[keyLength:]
-
 	if m.Kind == File {
-		if c.file == nil {
+		if len(c.files) == 0 {
 			return Message{}, ErrMalformed
 		}
-		m.File, c.file = c.file, nil
+		m.File, c.files = c.files[0], c.files[1:]
 	}
 	return m, nil
 }
@@ -142,12 +130,12 @@ func (c *Conn) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// fill reads into the empty buffer. The kernel ends a read after the bytes that carry a descriptor, so
-// the buffer never has two.
+// fill reads into the empty buffer. The kernel ends a read after the bytes that carry a descriptor.
 func (c *Conn) fill() (err error) {
 	var n int
-	if c.takesFiles && c.file == nil {
-		n, c.file, err = localfile.ReadWithFile(c.socket, c.in)
+	var file *os.File
+	if c.takesFiles {
+		n, file, err = localfile.ReadWithFile(c.socket, c.in)
 	} else {
 		n, err = c.socket.Read(c.in)
 	}
@@ -155,6 +143,9 @@ func (c *Conn) fill() (err error) {
 		return err
 	}
 
+	if file != nil {
+		c.files = append(c.files, file)
+	}
 	c.unread = c.in[:n]
 	return nil
 }

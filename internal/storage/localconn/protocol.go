@@ -6,6 +6,7 @@ package localconn
 import (
 	"encoding/binary"
 	"errors"
+	"io"
 	"os"
 
 	"github.com/framedb/framedb/client/objects"
@@ -92,16 +93,25 @@ func (m *Message) appendTo(b []byte) []byte {
 	return append(b, m.Extra...)
 }
 
-// parseHead returns a message without its Key and Extra, and their lengths.
-func parseHead(head *[headSize]byte) (m Message, keyLength, extraLength int, err error) {
-	key := binary.LittleEndian.Uint16(head[2:])
-	extra := binary.LittleEndian.Uint32(head[4:])
-	size := binary.LittleEndian.Uint64(head[8:])
-	if key > objects.MaxKey || extra > MaxExtra || size > objects.MaxBucketSize {
-		return Message{}, 0, 0, ErrMalformed
+// readMessage is the inverse of appendTo.
+func readMessage(r io.Reader) (Message, error) {
+	var head [headSize]byte
+	if _, err := io.ReadFull(r, head[:]); err != nil {
+		return Message{}, err
 	}
 
-	return Message{Kind: Kind(head[0]), Flags: Flags(head[1]), Size: int64(size)}, int(key), int(extra), nil
+	keyLength := uint32(binary.LittleEndian.Uint16(head[2:]))
+	extraLength := binary.LittleEndian.Uint32(head[4:])
+	size := binary.LittleEndian.Uint64(head[8:])
+	if keyLength > objects.MaxKey || extraLength > MaxExtra || size > objects.MaxBucketSize {
+		return Message{}, ErrMalformed
+	}
+
+	rest := make([]byte, keyLength+extraLength)
+	if _, err := io.ReadFull(r, rest); err != nil {
+		return Message{}, err
+	}
+	return Message{Kind: Kind(head[0]), Flags: Flags(head[1]), Key: objects.Key(rest[:keyLength]), Extra: rest[keyLength:], Size: int64(size)}, nil
 }
 
 // AppendKeys appends the Extra of GetMany: each key after one byte with its length.

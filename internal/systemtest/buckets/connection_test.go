@@ -1,0 +1,184 @@
+package buckets
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/testkit/noisetest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
+)
+
+const upgrades = `framedb_http_requests_total{method="GET",route="/v1/framedbs/:framedb_id/connection",status="101"}`
+
+// versionOf returns a row, a small file or a large file. It begins with its number.
+func versionOf(key objects.Key, n uint64) []byte {
+	size := []int{2000, 200_000, 1_300_000}[n%3]
+	return append(binary.BigEndian.AppendUint64(nil, n), noisetest.Bytes(fmt.Sprint(key, n), size)...)
+}
+
+// owner is the only writer of one key. It reads each version back.
+type owner struct {
+	store  *objects.Store
+	key    objects.Key
+	rounds atomic.Int64 // that have succeeded
+}
+
+// work returns the first wrong answer. An error that leaves the outcome open is not wrong.
+func (o *owner) work(ctx context.Context, stop *atomic.Bool) error {
+	possible := map[uint64]bool{}
+	for n := uint64(0); !stop.Load(); n++ {
+		_, err := o.store.Put(ctx, o.key, bytes.NewReader(versionOf(o.key, n)), objects.PutOptions{})
+		switch {
+		case err == nil:
+			possible = map[uint64]bool{n: true}
+		case errors.Is(err, wire.ErrOutcomeUnknown):
+			possible[n] = true
+			continue
+		case errors.Is(err, wire.ErrUnavailable):
+			continue
+		default:
+			return fmt.Errorf("put %d of %s: %w", n, o.key, err)
+		}
+
+		data, _, err := o.store.ReadAll(ctx, o.key, 2<<20)
+		if err != nil {
+			return fmt.Errorf("get %d of %s: %w", n, o.key, err)
+		}
+		if got := binary.BigEndian.Uint64(data); !possible[got] || !bytes.Equal(data, versionOf(o.key, got)) {
+			return fmt.Errorf("%s: got %d bytes that begin like version %d, want the version %v", o.key, len(data), got, possible)
+		}
+		o.rounds.Add(1)
+	}
+	return nil
+}
+
+// runOwners lets 16 owners work during each fault, and after it.
+func runOwners(t *testing.T, store *objects.Store, faults ...func()) {
+	var stop atomic.Bool
+	var work sync.WaitGroup
+	defer work.Wait()
+	defer stop.Store(true)
+
+	owners := make([]*owner, 16)
+	for i := range owners {
+		owners[i] = &owner{store: store, key: objects.Key(fmt.Sprint("owner-", i))}
+		work.Go(func() {
+			if err := owners[i].work(t.Context(), &stop); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+
+	awaitRounds := func() {
+		for _, o := range owners {
+			want := o.rounds.Load() + 3
+			polltest.Until(t, string(o.key)+" goes on", polltest.Holds(func() bool { return t.Failed() || o.rounds.Load() >= want }))
+		}
+	}
+
+	awaitRounds()
+	for _, fault := range faults {
+		fault()
+		awaitRounds()
+	}
+}
+
+func TestLocalConnectionSurvivesRestartsAndKills(t *testing.T) {
+	t.Parallel()
+	a := startWithCorpus(t)
+	store, err := a.Client().Objects(t.Context(), "corpus")
+	agenttest.Must(t, err)
+
+	restart := func() {
+		a.MustStop()
+		a.StartReady()
+	}
+	kill := func() {
+		a.Kill()
+		a.StartReady()
+	}
+	runOwners(t, store, restart, kill, kill)
+
+	// The client has returned to the connection.
+	polltest.Until(t, "an upgrade", polltest.Holds(func() bool {
+		store.ReadAll(t.Context(), "owner-0", 2<<20)
+		return a.Metric(upgrades) != ""
+	}))
+}
+
+func TestLocalConnectionLeavesAFrozenAgent(t *testing.T) {
+	t.Parallel()
+	d := agenttest.NewDeployment(t, 3)
+	d.StartReady()
+	local, other := d.Agents[0], d.Agents[1]
+	other.Framedb("bucket create corpus --node n2", 0)
+
+	cfg := agenttest.Config(local)
+	cfg.Addrs = append(cfg.Addrs, "http://"+other.Addr())
+	api, err := client.New(cfg)
+	agenttest.Must(t, err)
+	defer api.Close()
+
+	store, err := api.Objects(t.Context(), "corpus")
+	agenttest.Must(t, err)
+
+	defer local.Signal(syscall.SIGCONT)
+	runOwners(t, store, func() { agenttest.Must(t, local.Signal(syscall.SIGSTOP)) })
+}
+
+func TestLocalConnectionIsOptionalForBothSides(t *testing.T) {
+	t.Parallel()
+	_, released := agenttest.Release(t)
+	d := agenttest.NewDeployment(t, 1)
+	a := d.Agents[0]
+	a.Binary = released
+	d.StartReady()
+	a.Framedb("bucket create corpus", 0)
+
+	// The command is built on Go's client.
+	exchange := func(command string) {
+		t.Helper()
+		for n := range uint64(3) {
+			want, dir := versionOf("a", n), t.TempDir()
+			in, out := filepath.Join(dir, "in"), filepath.Join(dir, "out")
+			agenttest.Must(t, os.WriteFile(in, want, 0o600))
+
+			for _, line := range []string{"object put corpus/a " + in, "object get corpus/a " + out} {
+				_, err := agenttest.Output(a.Command(t.Context(), command, strings.Fields(line)...))
+				agenttest.Must(t, err)
+			}
+			if got, err := os.ReadFile(out); err != nil || !bytes.Equal(got, want) {
+				t.Errorf("%s: got %d bytes and %v, want %d", command, len(got), err, len(want))
+			}
+		}
+	}
+	exchange(agenttest.Binary())
+
+	a.MustStop()
+	a.Binary = agenttest.Binary()
+	d.StartReady()
+
+	exchange(released)
+	if got := a.Metric(upgrades); got != "" {
+		t.Errorf("got %s upgrades from the release's command, want none", got)
+	}
+
+	exchange(agenttest.Binary())
+	if a.Metric(upgrades) == "" {
+		t.Error("got no upgrade from the command")
+	}
+}
