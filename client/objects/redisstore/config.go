@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -63,6 +64,8 @@ type Backend struct {
 	bufs  *buffers.Pool
 	// opening has an element for each first block that is being fetched.
 	opening chan struct{}
+	// previousBuffer is the size of the buffer that the latest first block needed, in bytes.
+	previousBuffer atomic.Int64
 }
 
 var (

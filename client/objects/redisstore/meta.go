@@ -28,25 +28,25 @@ func parseMeta(key objects.Key, values []any) (*meta, error) {
 	if !slices.ContainsFunc(values, func(v any) bool { return v != nil }) {
 		return nil, nil
 	}
-	f := make(map[string]string, len(metaFields))
-	for i, v := range values {
-		f[metaFields[i]], _ = v.(string)
+	field := func(name string) string {
+		text, _ := values[slices.Index(metaFields, name)].(string)
+		return text
 	}
-	m := &meta{version: f["version"], sums: f["sums"], wasLarge: f["was_large"] != "", info: objects.Info{
-		Key: key, ContentType: f["type"],
-		Created: timeOf(f["created"]), Modified: timeOf(f["modified"]), Expires: timeOf(f["expires"]),
+	m := &meta{version: field("version"), sums: field("sums"), wasLarge: field("was_large") != "", info: objects.Info{
+		Key: key, ContentType: field("type"),
+		Created: timeOf(field("created")), Modified: timeOf(field("modified")), Expires: timeOf(field("expires")),
 	}}
 	var err error
 	var ok bool
-	if m.info.Sum, ok = hexSum(f["sum"]); ok {
-		m.info.Size, err = strconv.ParseInt(f["size"], 10, 64)
+	if m.info.Sum, ok = hexSum(field("sum")); ok {
+		m.info.Size, err = strconv.ParseInt(field("size"), 10, 64)
 	}
 	if err == nil {
-		m.parts, err = strconv.Atoi(f["parts"])
+		m.parts, err = strconv.Atoi(field("parts"))
 	}
-	m.part, _ = strconv.ParseInt(f["part"], 10, 64)
-	if f["user"] != "" && err == nil {
-		err = json.Unmarshal([]byte(f["user"]), &m.info.User)
+	m.part, _ = strconv.ParseInt(field("part"), 10, 64)
+	if user := field("user"); user != "" && err == nil {
+		err = json.Unmarshal([]byte(user), &m.info.User)
 	}
 	if !ok || err != nil || !m.plausible() {
 		return nil, damagedMeta(key)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -161,5 +162,22 @@ func TestUploadTakesAPartThatBeginsWithZeros(t *testing.T) {
 	mustPut(t, store, "o", data, objects.PutOptions{})
 	if got, _, err := store.ReadAll(t.Context(), "o", 2*partSize); err != nil || !bytes.Equal(got, data) {
 		t.Errorf("got %d bytes and %v, want the %d that were put", len(got), err, len(data))
+	}
+}
+
+func TestPutClearsTheMetadataOfAValueThatIsGone(t *testing.T) {
+	t.Parallel()
+	rdb := redistest.Start(t).Client()
+	store := storeAt(t, rdb, redisstore.Config{})
+	mustPut(t, store, "o", random(100<<10), objects.PutOptions{TTL: time.Hour})
+	rdb.Del(t.Context(), "o")
+
+	mustPut(t, store, "o", random(1), objects.PutOptions{})
+	const metadata = "framedb:object:o"
+	if ttl := rdb.TTL(t.Context(), metadata).Val(); ttl >= 0 {
+		t.Errorf("got a TTL of %v for the metadata, want none", ttl)
+	}
+	if rdb.HExists(t.Context(), metadata, "slices:0").Val() {
+		t.Error("got the checksums of the previous version's slices, want none")
 	}
 }

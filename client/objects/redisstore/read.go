@@ -21,7 +21,7 @@ type peekResult struct {
 	buf   *buffers.Buffer // holds first; the receiver returns it to the pool
 }
 
-// head is how much of a value of unknown size is read at first, in bytes.
+// head is how much of a value of unknown size is read at least, in bytes.
 const head = 128 << 10
 
 // maxOpening bounds the first blocks above head that are fetched at once. Each takes a buffer
@@ -30,29 +30,67 @@ const maxOpening = 8
 
 // stat reads a key's metadata and first block.
 func (b *Backend) stat(ctx context.Context, key objects.Key) (f peekResult, err error) {
-	n := int64(head)
 	err = b.read(ctx, func(ctx context.Context, rdb *redis.Client) (err error) {
-		for admitted := false; ; {
-			if n > head && !admitted {
-				select {
-				case b.opening <- struct{}{}:
-					admitted = true
-					defer func() { <-b.opening }()
-				case <-ctx.Done():
-					return ctx.Err()
-				}
-			}
-			buf := b.bufs.Get(int(n))
-			if f, err = b.peek(ctx, rdb, key, buf, n); err == nil && min(f.size, BlockSize) <= n {
-				return nil
-			}
-			if b.bufs.Put(buf); err != nil {
-				return err
-			}
-			n = min(f.size, BlockSize)
-		}
+		f, err = b.peekBlock(ctx, rdb, key)
+		return err
 	})
 	return f, err
+}
+
+// peekBlock is one attempt of stat. Values that are read in turn often have similar sizes, so it first
+// asks for as much as the previous one needed. It reads a longer value again.
+func (b *Backend) peekBlock(ctx context.Context, rdb *redis.Client, key objects.Key) (peekResult, error) {
+	n, admitted := int64(head), false
+	defer func() {
+		if admitted {
+			<-b.opening
+		}
+	}()
+
+	if guess := b.previousBuffer.Load(); guess > head {
+		select {
+		case b.opening <- struct{}{}:
+			n, admitted = guess, true
+		default: // the value may be short, and must then not wait for long ones
+		}
+	}
+
+	for {
+		buf := b.bufs.Get(int(n))
+		f, err := b.peek(ctx, rdb, key, buf, n)
+		if err != nil {
+			b.bufs.Put(buf)
+			return peekResult{}, err
+		}
+
+		needed := max(buffers.Size(min(f.size, BlockSize)), head)
+		if needed < n {
+			b.shrink(&f)
+		}
+		if needed <= n {
+			b.previousBuffer.Store(needed)
+			return f, nil
+		}
+
+		b.bufs.Put(buf)
+		if !admitted {
+			select {
+			case b.opening <- struct{}{}:
+				admitted = true
+			case <-ctx.Done():
+				return peekResult{}, ctx.Err()
+			}
+		}
+		n = needed
+	}
+}
+
+// shrink moves the first bytes to a buffer of their size, because their reader reserves memory only for that.
+func (b *Backend) shrink(f *peekResult) {
+	small := b.bufs.Get(len(f.first))
+	f.first = append(small.Bytes[:0], f.first...)
+	b.bufs.Put(f.buf)
+	f.buf = small
 }
 
 // peekMeta is like peek, but reads no bytes.

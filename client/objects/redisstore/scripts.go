@@ -120,30 +120,33 @@ for i = 1, parts do
 end
 
 local at, ttl = now(), tonumber(ARGV[7])
-local created, expires = string.format('%.0f', at), '0'
+local modified = string.format('%.0f', at)
+local created, expires = modified, '0'
 if (state == 'whole' or state == 'parts') and h[6] then created = h[6] end
 if ARGV[16] ~= '0' then expires = ARGV[16] elseif ttl > 0 then expires = string.format('%.0f', at + ttl) end
-local answer = {'done', created, string.format('%.0f', at), expires}
+local answer = {'done', created, modified, expires}
 
 -- the first write is one that Redis refuses when it is full: nothing else has
 -- happened then, and behind it nothing is refused
 redis.call('SET', KEYS[4], cjson.encode(answer), 'PX', ARGV[12])
-retire(KEYS[1], state, h, ARGV[10])
+if state ~= 'absent' or h[1] then -- an absent object may have left metadata and parts
+  retire(KEYS[1], state, h, ARGV[10])
+  if parts > 0 then redis.call('UNLINK', KEYS[1]) end
+  redis.call('DEL', KEYS[2])
+end
 if parts == 0 then
   redis.call('SET', KEYS[1], ARGV[18])
-else
-  redis.call('UNLINK', KEYS[1])
-  if parts == 1 then redis.call('RENAME', KEYS[5], KEYS[1]) end
+elseif parts == 1 then
+  redis.call('RENAME', KEYS[5], KEYS[1])
 end
 local chunks, prb = tostring(parts), ''
 if parts <= 1 then chunks, prb = '0', ARGV[17] ~= '' and ARGV[17] or probe(KEYS[1], size) end
-redis.call('DEL', KEYS[2])
 redis.call('HSET', KEYS[2], 'version', ARGV[1], 'size', ARGV[2], 'sum', ARGV[3], 'sums', ARGV[4], 'parts', chunks, 'part', ARGV[11],
-  'probe', prb, 'type', ARGV[5], 'user', ARGV[6], 'created', created, 'modified', answer[3], 'expires', expires)
+  'probe', prb, 'type', ARGV[5], 'user', ARGV[6], 'created', created, 'modified', modified, 'expires', expires)
 for from = 0, #ARGV[14] - 1, ARGV[15] do
   redis.call('HSET', KEYS[2], 'slices:' .. from / ARGV[15], string.sub(ARGV[14], from + 1, from + ARGV[15]))
 end
-redis.pcall('ZADD', KEYS[3], 0, ARGV[13]) -- a damaged index must not stop the commit halfway
+redis.pcall('ZADD', KEYS[3], '0', ARGV[13]) -- a damaged index must not stop the commit halfway
 if state == 'parts' or state == 'whole' and h[7] then redis.call('HSET', KEYS[2], 'was_large', '1') end
 if ttl > 0 then
   redis.call('PEXPIREAT', KEYS[2], expires)
