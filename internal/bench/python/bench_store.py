@@ -24,13 +24,13 @@ END = 32  # bytes at each end of an object that every read compares
 
 def object_calls(address: str, instance: str) -> Calls:
     """Return the calls of an instance's objects."""
-    objects: Any = framedb.connect(address).objects(instance)
+    objects = framedb.connect(address).objects(instance)
     return {
         "put": objects.put,
         "get": objects.get,
-        "get_into": lambda key, buffer: objects.get_into(key, buffer),
+        "get_into": objects.get_into,
         "get_many": objects.get_many,
-        "view": lambda key: objects.view(key),
+        "view": objects.view,
         "range": lambda key: b"".join(objects.stream(key, RANGE_START, RANGE_START + RANGE)),
         "delete": objects.delete,
     }
