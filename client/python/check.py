@@ -49,6 +49,8 @@ STORE_TESTS = (
     "tests/test_frames.py",
     "tests/test_get_many.py",
     "tests/test_job.py",
+    "tests/test_local_connection.py",
+    "tests/test_local_replies.py",
     "tests/test_manual.py",
     "tests/test_metadata.py",
     "tests/test_object_buffers.py",

@@ -98,7 +98,8 @@ class Machine:
 class Agent:
     """One agent process and its data."""
 
-    def __init__(self, *args: str, **env: str) -> None:
+    def __init__(self, *args: str, binary: str = "", **env: str) -> None:
+        self.binary = binary or program()
         self.dir = Path(tempfile.mkdtemp(prefix="fdbpy"))  # short: socket paths end at 107 bytes
         self.socket = self.dir / "d" / "agent.sock"
         self.args, self.env = args, env
@@ -119,7 +120,7 @@ class Agent:
             "FRAMEDB_STOP_PROCESSES_ON_EXIT": "true",
             **self.env,
         }
-        command = [program(), "agent", "--dev", "--data-dir", str(self.dir / "d"), "--listen", self.tcp, *self.args]
+        command = [self.binary, "agent", "--dev", "--data-dir", str(self.dir / "d"), "--listen", self.tcp, *self.args]
         with (self.dir / "log").open("ab") as log:
             self.process = subprocess.Popen(command, env=env, stdout=log, stderr=log, stdin=subprocess.DEVNULL)
         eventually(self._is_ready, "the agent is not ready")

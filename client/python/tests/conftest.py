@@ -17,7 +17,7 @@ from numbered import KINDS, Numbered
 
 import framedb
 from framedb._jobs.workers import part_health
-from framedb._transport import localpool
+from framedb._transport import http, localpool
 
 _SOURCE = str(ROOT / "client" / "python" / "src")
 _REAL_LIMITS = time_limits.extend()
@@ -113,6 +113,20 @@ def way(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> str:
     if request.param == "http":
         monkeypatch.setattr(localpool.Pool, "take", lambda *_: None)
     return request.param
+
+
+@pytest.fixture
+def over_http(monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    """The methods of the gets, batches and puts that this process sends over HTTP."""
+    methods, send = [], http.Agent.open
+
+    def record(agent: http.Agent, method: str, target: str, *arguments: Any) -> Any:
+        if method in ("GET", "POST", "PUT") and ("/objects/" in target or target.endswith("/get-many")):
+            methods.append(method)
+        return send(agent, method, target, *arguments)
+
+    monkeypatch.setattr(http.Agent, "open", record)
+    return methods
 
 
 @pytest.fixture(scope="module")

@@ -138,6 +138,19 @@ def test_directory_that_was_renamed_is_read_without_a_bucket_and_run_with_a_warn
 
 
 @pytest.mark.slow
+def test_objects_start_the_personal_agent_again(home: Path, over_http: list[str]) -> None:
+    with framedb.connect("personal") as db:
+        db.create_bucket("own")
+        store = db.objects("own")
+        store.put("a", b"1")
+
+        assert "has stopped" in stop()
+        store.put("b", b"2", if_absent=True)  # the kept connection has ended, which says that nothing was stored
+        over_http.clear()
+        assert (store.get("a"), store.get("b"), over_http) == (b"1", b"2", [])
+
+
+@pytest.mark.slow
 def test_directory_has_a_chain_that_also_runs_by_its_bucket(home: Path) -> None:
     def run_chain(folder: str) -> list[tuple[int, int]]:
         jobs = [db.job(folder, "first")]

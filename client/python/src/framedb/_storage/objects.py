@@ -7,7 +7,6 @@ import contextlib
 import http.client
 import io
 import logging
-import math
 import os
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
 from functools import partial
@@ -27,16 +26,15 @@ from .object_values import (
     Content,
     ObjectInfo,
     Progress,
-    as_bytes,
     check_key,
     check_room,
     check_utf8,
     condition_headers,
     etag,
-    is_conditional,
     put_headers,
     writable_bytes,
 )
+from .put import Put
 from .warm import WarmNode, warm
 
 if TYPE_CHECKING:  # each is imported at its first use
@@ -65,9 +63,8 @@ class Objects:
 
     def __init__(self, client: Client, framedb_id: str) -> None:
         self._client = client
-        self._base = path("framedbs", framedb_id, "objects")
-        self._tar = path("framedbs", framedb_id, "tar")
-        self._get_many = path("framedbs", framedb_id, "get-many")
+        instance = path("framedbs", framedb_id)
+        self._base, self._tar, self._get_many = f"{instance}/objects", f"{instance}/tar", f"{instance}/get-many"
 
     async def __aenter__(self) -> AsyncObjects:
         from .aio import AsyncObjects  # asyncio takes longer to import than this package
@@ -138,37 +135,7 @@ class Objects:
     def _put(
         self, key: str, content: Any, headers: dict[str, str], progress: Progress | None, replicas: int
     ) -> ObjectInfo:
-        if isinstance(content, (bytes, bytearray, memoryview)) or hasattr(content, "__array_interface__"):
-            content = as_bytes(content)
-        start, size = _measure(content)
-        query, timeout = replicated("", replicas), self._client.settings.timeout
-        may_be_local = not (query or progress) and size is not None and local_connection.can_put(content, size)
-
-        def rewind() -> None:
-            self._check_cancelled()
-            if start is not None and hasattr(content, "seek"):
-                content.seek(start)
-
-        def send(agent: Agent) -> ObjectInfo:
-            if may_be_local and size is not None:
-                rewind()
-                info = local_connection.put(
-                    self._base, key, headers, content, size, self._check_cancelled, timeout, agent
-                )
-                if info is not None:
-                    return info
-
-            rewind()
-            body = _chunks(content, size, progress, self._check_cancelled)
-            fields = headers if size is None else {**headers, "Content-Length": str(size)}
-            response = agent.request("PUT", self._object_path(key) + query, body, fields, timeout, once=start is None)
-            return ObjectInfo.of(confirmed(response, replicas).json())
-
-        try:
-            return self._client.run(send, mutates=True, once=start is None or is_conditional(headers))
-        except _CallerError as e:
-            error = e.error
-        raise error  # outside of the handler, so that it keeps its context
+        return Put(self._client, self._base, key, content, headers, progress, replicas, self._check_cancelled).run()
 
     def get(self, key: str) -> bytes:
         """Return an object. Raises NotFoundError."""
@@ -201,7 +168,7 @@ class Objects:
         """Return an object as a read-only memoryview, which keeps its version and needs no `close`.
 
         On the node of its bucket, this maps the file that `open` gives, so only the pages that you touch are read.
-        It is a copy elsewhere, for an object of up to 128 KiB, for a linked file and in a cluster.
+        It is a copy if this node lacks the file, for an object of up to 128 KiB, and for a linked file.
 
         Raises NotFoundError.
         """
@@ -582,13 +549,6 @@ class Objects:
         }
 
 
-class _CallerError(Exception):
-    """Carries an error of the caller's own code past the handlers for errors of the network."""
-
-    def __init__(self, error: Exception) -> None:
-        self.error = error
-
-
 def _original_path(found: Response, key: str, resources: contextlib.ExitStack) -> str:
     """Return the path of the file in an answer, or an empty text unless that is an original within reach."""
     from .local import original_path
@@ -598,53 +558,12 @@ def _original_path(found: Response, key: str, resources: contextlib.ExitStack) -
     return str(original_path(found.file, key, resources) or "")
 
 
-def _measure(content: Any) -> tuple[int | None, int | None]:
-    """Return the content's start (None if it can be read only once) and its size (None if unknown)."""
-    if isinstance(content, memoryview):
-        return 0, len(content)
-    if hasattr(content, "read") and hasattr(content, "seekable") and content.seekable():
-        start = content.tell()
-        size = content.seek(0, os.SEEK_END) - start
-        content.seek(start)
-        return start, max(size, 0)  # the position may lie past the end
-    return None, None
-
-
 def _position(content: Any) -> int:
     """Return the position in a file, or 0 for a pipe and other content without one."""
     try:
         return int(content.tell())
     except (AttributeError, OSError, TypeError, ValueError):
         return 0
-
-
-def _chunks(content: Any, size: int | None, progress: Progress | None, check: Callable[[], None]) -> Iterator[Any]:
-    done = 0
-    try:
-        for chunk in map(as_bytes, _split(content, size)):
-            check()
-            yield chunk
-            done += len(chunk)
-            if progress:
-                progress(done, size)
-        if size is None:
-            check()  # the end of the body is still to be sent
-        elif done < size:
-            raise invalid("content", f"the file ended after {done} of {size} bytes: do not change it during the upload")
-    except Exception as e:
-        raise _CallerError(e) from e
-
-
-def _split(content: Any, size: int | None) -> Iterator[Any]:
-    if isinstance(content, memoryview):
-        yield from (content[offset : offset + _CHUNK_SIZE] for offset in range(0, len(content), _CHUNK_SIZE))
-    elif hasattr(content, "read"):
-        remaining = math.inf if size is None else size  # what is appended meanwhile does not belong to the object
-        while remaining > 0 and (chunk := content.read(min(remaining, _CHUNK_SIZE))):
-            remaining -= len(chunk)
-            yield chunk
-    else:
-        yield from content
 
 
 def _content_type(key: str, file: Any) -> str | None:

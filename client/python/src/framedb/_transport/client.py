@@ -126,7 +126,7 @@ class Client:
 
         With `once` it is not called again when a change may have happened. Raises Error.
         """
-        backoff, uncertain = Backoff(self.settings.retry_for), False
+        backoff, uncertain = None, False  # most calls need no backoff
         started = time.monotonic()
         while True:
             retry_after = 0.0
@@ -144,6 +144,8 @@ class Client:
                     self.mark_failed(agent)
                 error, retry_after = e, e.retry_after
                 uncertain = uncertain or e.code == "outcome_unknown"
+
+            backoff = backoff or Backoff(self.settings.retry_for)
             if (uncertain and once) or not backoff.wait(retry_after):
                 raise final_error(error, uncertain)
             if isinstance(error, NoResponseError) and not error.sent and time.monotonic() - started > _SILENCE:
