@@ -14,6 +14,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/buffers"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/objectstream"
 )
@@ -154,8 +155,9 @@ func (g *batchGet) sendStep(ctx context.Context, keys []objects.Key, found map[o
 	}
 	defer reserved.Release()
 
-	data := g.readStep(ctx, keys, found)
-	reserved.Resize(answerBuffer + size) // it shrinks
+	data, rows := g.readStep(ctx, keys, found)
+	defer g.buffers.Put(rows)
+	reserved.Resize(answerBuffer + 2*size) // it shrinks; the buffer of the rows has up to twice their size
 
 	for _, key := range keys {
 		if bytes, isRead := data[key]; isRead {
@@ -192,10 +194,11 @@ func (s *Service) checkStillWanted(revoked context.Context) error {
 	return nil
 }
 
-// readStep returns the bytes of the objects that still are as they were found.
-func (g *batchGet) readStep(ctx context.Context, keys []objects.Key, found map[objects.Key]bodies.Entry) map[objects.Key][]byte {
+// readStep returns the bytes of the objects that still are as they were found, and the buffer that holds the rows.
+func (g *batchGet) readStep(ctx context.Context, keys []objects.Key, found map[objects.Key]bodies.Entry) (map[objects.Key][]byte, *buffers.Buffer) {
 	var linked, inBodies []objects.Info
 	var inRows []objects.Key
+	var rowBytes int
 	for _, key := range slices.Compact(slices.Sorted(slices.Values(keys))) { // neighbors share pages and directories
 		switch e, isFound := found[key]; {
 		case !isFound, g.passes(e):
@@ -205,6 +208,7 @@ func (g *batchGet) readStep(ctx context.Context, keys []objects.Key, found map[o
 			inBodies = append(inBodies, e.Info)
 		default:
 			inRows = append(inRows, key)
+			rowBytes += int(e.Size)
 		}
 	}
 
@@ -212,22 +216,24 @@ func (g *batchGet) readStep(ctx context.Context, keys []objects.Key, found map[o
 	if len(linked) > 0 {
 		maps.Copy(data, g.cfg.Buckets.Links().ReadSmall(ctx, g.id, linked))
 	}
-	for key, row := range g.readRows(ctx, inRows) {
+
+	room := g.buffers.Get(rowBytes)
+	for key, row := range g.readRows(ctx, inRows, room.Bytes) {
 		if objects.SumOf(row) == found[key].Sum {
 			data[key] = row
 		}
 	}
-	return data
+	return data, room
 }
 
-func (g *batchGet) readRows(ctx context.Context, keys []objects.Key) (rows map[objects.Key][]byte) {
+func (g *batchGet) readRows(ctx context.Context, keys []objects.Key, room []byte) (rows map[objects.Key][]byte) {
 	if len(keys) == 0 {
 		return nil
 	}
 
 	// After an error, each object is read by itself. That names the one that spoils the statement.
 	_ = g.cfg.Buckets.Catalog(ctx, g.id, func(c bodies.Catalog) (err error) {
-		rows, err = c.ReadRows(ctx, keys)
+		rows, err = c.ReadRowsInto(ctx, keys, room)
 		return err
 	})
 	return rows

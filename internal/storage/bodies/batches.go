@@ -18,6 +18,8 @@ type Batches interface {
 	// ReadRows returns the bytes of those of the objects that are in the database, and not on a damaged
 	// page. The caller must verify them.
 	ReadRows(ctx context.Context, keys []objects.Key) (map[objects.Key][]byte, error)
+	// ReadRowsInto is like ReadRows, but the results lie in room as far as they fit.
+	ReadRowsInto(ctx context.Context, keys []objects.Key, room []byte) (map[objects.Key][]byte, error)
 	// Swap is like objects.Store.Put, on the condition that the key still has a version.
 	//
 	// Errors: those of Put. ErrPrecondition means that the key has another version.

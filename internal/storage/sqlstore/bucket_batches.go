@@ -64,7 +64,14 @@ func (c catalog) selectEntries(ctx context.Context, condition string, args []any
 }
 
 func (c catalog) ReadRows(ctx context.Context, keys []objects.Key) (map[objects.Key][]byte, error) {
-	found, _, err := c.b.readValues(ctx, c.b.rowTable(), keys)
+	return c.ReadRowsInto(ctx, keys, nil)
+}
+
+func (c catalog) ReadRowsInto(ctx context.Context, keys []objects.Key, room []byte) (map[objects.Key][]byte, error) {
+	table := c.b.rowTable()
+	table.room = room
+
+	found, _, err := c.b.readValues(ctx, table, keys)
 	return found, err
 }
 

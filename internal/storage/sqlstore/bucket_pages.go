@@ -1,6 +1,7 @@
 package sqlstore
 
 import (
+	"bytes"
 	"context"
 	"database/sql"
 	"errors"
@@ -89,17 +90,36 @@ func (b *Backend) sparePages(ctx context.Context, key objects.Key) error {
 type valueTable struct {
 	name, key, value string
 	hasText          bool // the keys are bound as text
+	// room is the unused memory for the values of one read. It may be nil.
+	room []byte
 }
 
-func (b *Backend) rowTable() valueTable { return valueTable{b.tables.rows, "`key`", "data", true} }
+// keep returns a copy of a value.
+func (t *valueTable) keep(value []byte) []byte {
+	n := len(value)
+	if n == 0 || n > len(t.room) {
+		return bytes.Clone(value)
+	}
 
-func (b *Backend) metaTable() valueTable { return valueTable{b.tables.metadata, "k", "meta", false} }
+	kept := t.room[:n:n]
+	t.room = t.room[n:]
+	copy(kept, value)
+	return kept
+}
+
+func (b *Backend) rowTable() valueTable {
+	return valueTable{name: b.tables.rows, key: "`key`", value: "data", hasText: true}
+}
+
+func (b *Backend) metaTable() valueTable {
+	return valueTable{name: b.tables.metadata, key: "k", value: "meta"}
+}
 
 // readValues returns the values of those keys that exist and can be read, and the keys that cannot be read.
 func (b *Backend) readValues(ctx context.Context, t valueTable, keys []objects.Key) (found map[objects.Key][]byte, damaged []objects.Key, err error) {
 	found = make(map[objects.Key][]byte, len(keys))
 	for some := range keyLists(keys) {
-		if err = b.addValues(ctx, t, some, found); err != nil {
+		if err = b.addValues(ctx, &t, some, found); err != nil {
 			break
 		}
 	}
@@ -108,7 +128,7 @@ func (b *Backend) readValues(ctx context.Context, t valueTable, keys []objects.K
 	}
 
 	for _, key := range keys {
-		if err := b.addValues(ctx, t, []objects.Key{key}, found); isDamagedPage(err) {
+		if err := b.addValues(ctx, &t, []objects.Key{key}, found); isDamagedPage(err) {
 			damaged = append(damaged, key)
 		} else if err != nil {
 			return nil, nil, err
@@ -117,7 +137,7 @@ func (b *Backend) readValues(ctx context.Context, t valueTable, keys []objects.K
 	return found, damaged, nil
 }
 
-func (b *Backend) addValues(ctx context.Context, t valueTable, keys []objects.Key, found map[objects.Key][]byte) error {
+func (b *Backend) addValues(ctx context.Context, t *valueTable, keys []objects.Key, found map[objects.Key][]byte) error {
 	args := keyArguments[[]byte](keys)
 	if t.hasText {
 		args = keyArguments[string](keys)
@@ -133,11 +153,11 @@ func (b *Backend) addValues(ctx context.Context, t valueTable, keys []objects.Ke
 
 		for rows.Next() {
 			var key string
-			var value []byte
+			var value sql.RawBytes
 			if err := rows.Scan(&key, &value); err != nil {
 				return err
 			}
-			found[objects.Key(key)] = value
+			found[objects.Key(key)] = t.keep(value)
 		}
 		return rows.Err()
 	})
