@@ -48,6 +48,7 @@ func openBuckets(_ context.Context, a *agent) error {
 		Catalogs: func(ctx context.Context, id wire.FrameDBID, f func(bodies.Catalog) error) error {
 			return a.objects.WithCatalog(ctx, id, f) // a.objects is set before the first call
 		},
+		Drain: func(ctx context.Context, id wire.FrameDBID) error { return a.objects.Drain(ctx, id) },
 	})
 
 	a.lifecycle.started("buckets", func(context.Context) error {

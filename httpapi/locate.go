@@ -7,6 +7,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/storage/copies"
 	"github.com/framedb/framedb/internal/storage/pool"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -66,6 +67,8 @@ func (l Locator) storage(v *state.View, p *wire.PersistentInstance) (pool.Place,
 		return pool.Place{}, removingError(p.ID)
 	case p.Move.IsPaused() || (p.Move != nil && p.Move.Stage == wire.MoveChecking && p.Status.Phase == wire.PhaseCreating):
 		return pool.Place{}, pool.Converting(web.RetryableError(wire.CodeUnavailable, "bucket %s pauses for its move to node %s", p.ID, p.Move.To))
+	case copies.IsGrowing(v, p):
+		return pool.Place{}, pool.Converting(web.RetryableError(wire.CodeUnavailable, "bucket %s pauses to get its three copies", p.ID))
 	case err != nil || (u.Host == "" && !isEmbedded):
 		return pool.Place{}, web.RetryableError(wire.CodeUnavailable, "instance %q does not run yet: %s", p.ID, p.Status.Reason)
 	case isEmbedded && u.Path == "":
@@ -86,7 +89,7 @@ func (l Locator) storage(v *state.View, p *wire.PersistentInstance) (pool.Place,
 	if isEmbedded {
 		place.File = u.Path
 	}
-	if p.Status.Node == l.Node {
+	if p.Status.Node == l.Node && !p.HasCopies() { // a member takes over the port of a single copy, but not its socket
 		place.Socket = p.Status.Socket
 	}
 	return place, nil

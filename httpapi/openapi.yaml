@@ -2374,6 +2374,16 @@ paths:
       responses:
         '200': {description: 'the description, or with a stamp the bytes'}
         default: *failure
+  /v1/framedbs/{framedb_id}/drain:
+    post:
+      operationId: drainBucket
+      tags: [objects]
+      summary: Wait for this agent's calls to a bucket that pauses (only for agents)
+      description: The caller proves that it has the password of the bucket's database. Others get 403, whatever their token.
+      parameters: [{name: framedb_id, in: path, required: true, schema: {$ref: '#/components/schemas/FrameDBID'}}]
+      responses:
+        '204': {description: no call is in progress}
+        default: *failure
   /v1/framedbs/{framedb_id}/link-scan:
     post:
       operationId: scanLinkOfNode

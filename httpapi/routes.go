@@ -260,11 +260,12 @@ func (s *Server) agentRoutes() []web.Route {
 		web.Reader.Get("/v1/session", s.status.Session).Narrow(web.AnyScope).ForConsumers(),
 		web.Reader.Get("/v1/events", s.resources.Events),
 		web.Anyone.Get("/v1/credentials", s.resources.Credentials),
-		web.Anyone.Get("/v1/framedbs/:framedb_id/bodies/:body", s.bodies.GetBody), // these eight admit only agents
+		web.Anyone.Get("/v1/framedbs/:framedb_id/bodies/:body", s.bodies.GetBody), // these nine admit only agents
 		web.Anyone.Get("/v1/framedbs/:framedb_id/folder", s.bodies.GetFolder),
 		web.Anyone.Put("/v1/framedbs/:framedb_id/bodies/:body", s.bodies.PutBody),
 		web.Anyone.Put("/v1/framedbs/:framedb_id/bodies/:body/record", s.bodies.PutRecord),
 		web.Anyone.Put("/v1/framedbs/:framedb_id/bodies/:body/link", s.bodies.LinkBody),
+		web.Anyone.Post("/v1/framedbs/:framedb_id/drain", s.bodies.Drain),
 		web.Anyone.Get("/v1/framedbs/:framedb_id/job-link", s.jobs.Link),
 		web.Anyone.Get("/v1/framedbs/:framedb_id/linked-file", s.bodies.GetLinkedFile),
 		web.Anyone.Post("/v1/framedbs/:framedb_id/link-scan", s.bodies.ScanLink),

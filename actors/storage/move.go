@@ -11,6 +11,10 @@ import (
 // pauseForMove stops the database of a bucket, so that its new node can copy it. Only a round may say that it has
 // stopped, because an earlier round could otherwise still start it.
 func (w *worker) pauseForMove(ctx context.Context, row *wire.PersistentInstance) (reason string, err error) {
+	if row.Move.Stage == wire.MovePausing {
+		w.cfg.Buckets.Drain(ctx, row)
+	}
+
 	w.cfg.Record.past = Past{}
 	if err := w.stop(ctx); err != nil {
 		return "", err

@@ -18,6 +18,7 @@ import (
 	"github.com/framedb/framedb/internal/buffers"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/buckets"
+	"github.com/framedb/framedb/internal/storage/copies"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -138,8 +139,9 @@ func (s *Service) PutBody(c *gin.Context) (web.Reply, error) {
 		return web.Reply{}, err
 	}
 
-	// The other members would never learn of this body.
-	if req.bucket.HasFilesOnMembers() && !req.query.Has(buckets.QueryMember) {
+	// The other members would never learn of this body, unless it is announced before they enlist.
+	isForSingleCopy := !req.query.Has(buckets.QueryMember)
+	if isForSingleCopy && req.bucket.HasFilesOnMembers() && !copies.IsGrowing(s.cfg.View(), req.bucket) {
 		return web.Reply{}, wire.Errorf(wire.CodeConflict, "bucket %s has three copies now", req.bucket.ID)
 	}
 
@@ -191,6 +193,19 @@ func (s *Service) LinkBody(c *gin.Context) (web.Reply, error) {
 
 	if err := req.dir.Link(c.Request.Context(), from, req.name); err != nil {
 		return web.Reply{}, diskError(err)
+	}
+	return web.EmptyReply(c, http.StatusNoContent)
+}
+
+// Drain answers when this agent's calls to a bucket that pauses have finished.
+func (s *Service) Drain(c *gin.Context) (web.Reply, error) {
+	bucket, _, err := s.admitAgent(c)
+	if err != nil {
+		return web.Reply{}, err
+	}
+
+	if err := s.cfg.Buckets.DrainHere(c.Request.Context(), bucket.ID); err != nil {
+		return web.Reply{}, err
 	}
 	return web.EmptyReply(c, http.StatusNoContent)
 }

@@ -54,6 +54,8 @@ type Config struct {
 	Cache *objectcache.Cache
 	// Catalogs opens the databases of buckets. It comes from the pool that asks BucketOf.
 	Catalogs bodies.Catalogs
+	// Drain waits for the calls in progress of that pool. Only an agent needs it.
+	Drain func(context.Context, wire.FrameDBID) error
 	// HasDatabase reports whether the driver has the database of a bucket, in its folder or in the data
 	// directory. It and Features may be nil.
 	HasDatabase func(ctx context.Context, id wire.FrameDBID, identity string, inFolder bool) (bool, error)

@@ -45,6 +45,18 @@ func Load(view *state.View, row *wire.PersistentInstance) (Stored, error) {
 	return s, nil
 }
 
+// IsGrowing reports whether a bucket has got its members, and the first has yet to start on the database of the
+// single copy. No call may begin meanwhile, and those in progress may finish as on a single copy.
+func IsGrowing(view *state.View, row *wire.PersistentInstance) bool {
+	// These cases spare each call the decoding of the record.
+	if row.Bodies == nil || len(row.Members) == 0 || Synced(row) > 0 {
+		return false
+	}
+
+	s, err := Load(view, row)
+	return err == nil && s.Record.Origin != "" && s.Record.UUID == ""
+}
+
 // Replace returns the command that replaces the record, unless another command has done so first.
 func (s *Stored) Replace(record Record, status Status) state.SetCopies {
 	text, _ := json.Marshal(record) // it has only plain fields

@@ -45,13 +45,21 @@ func (b *backend) enter(ctx context.Context) (*instance, error) {
 	}
 	var unavailable error
 	for {
+		// The count comes first, so that Drain misses no call that the Locator has admitted.
+		b.pool.calls.begin(b.id)
+
 		var o *instance
 		place, err := b.pool.locate(ctx, b.id)
 		if err == nil {
 			o, err = b.pool.acquire(ctx, place)
 		} else if !errors.As(err, &converting{}) || ctx.Err() != nil {
+			b.pool.calls.end(b.id)
 			return nil, err
 		}
+		if err != nil {
+			b.pool.calls.end(b.id)
+		}
+
 		b.invalidate(err)
 		b.pool.noteRefusal(b.id, err)
 		err = b.explain(err)
@@ -67,6 +75,12 @@ func (b *backend) enter(ctx context.Context) (*instance, error) {
 }
 
 func (b *backend) leave(o *instance, err error) {
+	b.pool.calls.end(b.id)
+	b.release(o, err)
+}
+
+// release is like leave, for a call that no longer counts as in progress.
+func (b *backend) release(o *instance, err error) {
 	b.invalidate(err)
 	b.pool.noteRefusal(b.id, err)
 	b.pool.release(o)
@@ -166,6 +180,8 @@ func (b *backend) open(ctx context.Context, key objects.Key, f func(database) (o
 		b.leave(o, err)
 		return nil, b.explain(b.pool.causeOf(o, err))
 	}
+
+	b.pool.calls.end(b.id)
 	return &object{Object: obj, backend: b, from: o}, nil
 }
 
@@ -221,7 +237,7 @@ func (o *object) Close() error {
 		return nil
 	}
 	err := o.Object.Close()
-	o.backend.leave(o.from, o.err)
+	o.backend.release(o.from, o.err)
 	o.from = nil
 	return err
 }

@@ -54,8 +54,8 @@ type Locator interface {
 	Locate(ctx context.Context, id wire.FrameDBID) (Place, error)
 }
 
-// Converting marks the ErrUnavailable of a Locator for a database that is moving to another engine.
-// A call then waits, as for one that restarts.
+// Converting marks the ErrUnavailable of a Locator for a database that is moving to another engine or node, or to
+// three copies. A call then waits, as for one that restarts.
 func Converting(err error) error { return converting{err} }
 
 type converting struct{ error }

@@ -68,6 +68,7 @@ type Pool struct {
 	work sync.WaitGroup
 
 	openTimeout time.Duration // tests shorten it
+	calls       calls
 
 	mu      sync.Mutex
 	open    map[string]*instance         // guarded by mu

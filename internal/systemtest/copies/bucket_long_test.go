@@ -90,7 +90,7 @@ func TestBucketGoesOnWhileADiskOfFilesHangsOrIsFull(t *testing.T) {
 	s.Agents[0].AwaitOutput("bucket update "+instance+" --copies 3 --password-file "+agenttest.File(t, "refused"), 4, "need room for")
 	agenttest.Must(t, os.Remove(filler))
 	s.Agents[0].AwaitOutput("bucket update "+instance+" --copies 3 --wait 5m", 0, "3/3")
-	s.wantOneInterruption(stop) // of the commits that met the pause
+	s.wantNoFailure(stop)
 
 	stop = s.write()
 	disks[2].Freeze()
@@ -264,11 +264,4 @@ func TestBucketWithCopiesDoesAllThatABucketDoes(t *testing.T) {
 	}
 	a.Framedb("bucket check "+instance+" --quick", 0, "on n1", "on n2", "on n3")
 	a.AwaitStatus(0)
-}
-
-func (s *site) wantNoFailure(stop func() []error) {
-	s.t.Helper()
-	if failures := stop(); len(failures) > 0 {
-		s.t.Errorf("got %d failed puts, want none; the first: %v", len(failures), failures[0])
-	}
 }

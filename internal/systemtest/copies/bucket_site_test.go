@@ -117,7 +117,14 @@ func (s *site) checkObjects(a *agenttest.Agent) {
 	}
 }
 
-// wantOneInterruption allows each writer one put with an unknown outcome, and no other failure.
+func (s *site) wantNoFailure(stop func() []error) {
+	s.t.Helper()
+	if failures := stop(); len(failures) > 0 {
+		s.t.Errorf("got %d failed puts, want none; the first: %v", len(failures), failures[0])
+	}
+}
+
+// wantOneInterruption allows each writer one put with an unknown outcome, as after the kill of its agent, and no other failure.
 func (s *site) wantOneInterruption(stop func() []error) {
 	s.t.Helper()
 	isOther := func(err error) bool { return !errors.Is(err, wire.ErrOutcomeUnknown) }

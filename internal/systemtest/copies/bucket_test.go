@@ -20,7 +20,7 @@ func TestBucketGrowsAndSurvivesTheActiveNodeWithItsDisk(t *testing.T) {
 	s.Agents[0].Framedb("bucket update "+instance+" --copies 3 --wait 5m", 0, "on nodes n", "3/3")
 	s.Agents[0].Framedb("export", 0, "copies: 3")
 	s.awaitPuts()
-	s.wantOneInterruption(stop) // of the commits that met the pause
+	s.wantNoFailure(stop)
 
 	stop = s.write()
 	active, standbys := s.roles()

@@ -28,7 +28,7 @@ func TestBucketWithOneCopyMovesUnderWrites(t *testing.T) {
 
 	from.Framedb(move+" --to n2 --wait 5m", 0, "is on node n2: ready")
 	s.awaitPuts()
-	s.wantOneInterruption(stop) // of the commits that met the pause
+	s.wantNoFailure(stop)
 	s.checkObjects(from)
 	if folder, pids := folderOf(from), from.PIDs("mariadbd"); folder != "" || len(pids) > 0 {
 		t.Errorf("got the folder %q and the servers %v on the old node, want none", folder, pids)
