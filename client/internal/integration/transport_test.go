@@ -74,6 +74,13 @@ func refuseWhileStarting(w http.ResponseWriter, _ *http.Request, _ http.Handler)
 	io.WriteString(w, `{"code": "unavailable", "message": "starting", "retry_after_ms": 1}`)
 }
 
+// refuseAtTheEnd answers like an agent that has waited for its database in vain.
+func refuseAtTheEnd(w http.ResponseWriter, r *http.Request, _ http.Handler) {
+	io.Copy(io.Discard, r.Body)
+	w.WriteHeader(http.StatusServiceUnavailable)
+	io.WriteString(w, `{"code": "unavailable", "message": "the database cannot be reached"}`)
+}
+
 func TestBucketStore(t *testing.T) {
 	tiertest.Slow(t)
 	t.Parallel()
@@ -118,6 +125,12 @@ func TestBucketStore(t *testing.T) {
 		}
 		if err := interceptedBucket(t, a, dieAfterTheChange).Delete(t.Context(), "once", objects.Condition{}); !errors.Is(err, wire.ErrOutcomeUnknown) {
 			t.Errorf("delete: got %v, want ErrOutcomeUnknown", err)
+		}
+	})
+
+	t.Run("takes no refusal for an unknown outcome", func(t *testing.T) {
+		if err := put(interceptedBucket(t, a, refuseAtTheEnd), "refused"); wire.CodeOf(err) != wire.CodeUnavailable {
+			t.Errorf("got %v, want ErrUnavailable", err)
 		}
 	})
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -125,7 +126,7 @@ func (b *Backend) DeleteWith(ctx context.Context, key objects.Key, opts objects.
 		req.URL.RawQuery = wait.Query().Encode()
 	})
 	if err != nil {
-		if errors.Is(err, errNoAnswer) && !neverSent(err) && !replicawait.IsUnconfirmed(err) {
+		if errors.Is(err, errNoAnswer) && !neverSent(err) {
 			return unknown(err)
 		}
 		return err
@@ -193,8 +194,9 @@ func failureOf(res *http.Response) error {
 	return wire.Errorf(wire.CodeInternal, "the server answered %s, which is not from FrameDB: is the address right?", res.Status)
 }
 
-// errNoAnswer is returned when the agent does not respond.
-var errNoAnswer = wire.Errorf(wire.CodeUnavailable, "the agent does not answer")
+// errNoAnswer is returned when the agent does not respond. It is wrapped, because a bare wire.Error would also
+// match the agent's own ErrUnavailable, which says that nothing has changed.
+var errNoAnswer = fmt.Errorf("%w", wire.Errorf(wire.CodeUnavailable, "the agent does not answer"))
 
 // broken returns the error for an unanswered request.
 func broken(ctx context.Context, err error) error {
