@@ -21,7 +21,7 @@ func (w *worker) pauseForMove(ctx context.Context, row *wire.PersistentInstance)
 	}
 
 	if row.Move.Stage == wire.MovePausing {
-		_, err = w.cfg.Store.Propose(ctx, "", state.NextMove(row, wire.MovePaused, ""))
+		_, err = w.cfg.Store.Propose(ctx, "", state.NextMove(row, wire.MovePaused, row.Move.Reason))
 	}
 	return fmt.Sprintf("it pauses while its database moves to node %s", row.Move.To), err
 }

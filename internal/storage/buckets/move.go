@@ -15,8 +15,9 @@ import (
 const (
 	// movePause is the pause after a failure, and between two looks at the other node.
 	movePause = time.Second
-	// pauseAgainAfter is how long a bucket serves after its pause has failed.
-	pauseAgainAfter = 10 * time.Second
+	// After a failed pause, a bucket serves for about firstRest. Each further failure extends that, up to longestRest.
+	firstRest   = 10 * time.Second
+	longestRest = 5 * time.Minute
 	// The bucket pauses after a pass that was shorter than shortPass, or after maxPasses.
 	shortPass = 2 * time.Second
 	maxPasses = 5
@@ -32,6 +33,7 @@ type stageKey struct {
 // goroutine, which ends before the next stage's begins.
 func (s *Service) RunMoves(ctx context.Context) {
 	running := map[stageKey]func(){}
+	rests := rests{}
 	defer func() {
 		for _, stop := range running {
 			stop()
@@ -52,9 +54,10 @@ func (s *Service) RunMoves(ctx context.Context) {
 		if mayHaveLeftovers {
 			mayHaveLeftovers = s.dropAbandonedCopies(ctx) != nil
 		}
+		rests.forgetEnded(view)
 		for key, p := range wanted {
 			if running[key] == nil {
-				running[key] = s.startStage(ctx, p)
+				running[key] = s.startStage(ctx, p, rests.before(p))
 			}
 		}
 
@@ -62,6 +65,32 @@ func (s *Service) RunMoves(ctx context.Context) {
 			retry.Sleep(ctx, movePause)
 		} else {
 			_ = view.Changed(ctx)
+		}
+	}
+}
+
+// rests has the backoff of each move whose pause has failed, because each attempt interrupts the bucket.
+type rests map[wire.FrameDBID]retry.Backoff
+
+// before returns how long a new stage waits. That is 0 unless the stage follows a failed pause.
+func (r rests) before(p *wire.PersistentInstance) time.Duration {
+	if p.Move.Stage != wire.MoveCopying || p.Move.Reason == "" {
+		return 0
+	}
+
+	backoff, found := r[p.ID]
+	if !found {
+		backoff = retry.NewBackoff(firstRest, longestRest)
+		backoff.Multiplier = 2
+		r[p.ID] = backoff
+	}
+	return backoff.NextBackOff()
+}
+
+func (r rests) forgetEnded(view *state.View) {
+	for id := range r {
+		if p, found := view.Persistent(id); !found || p.Move == nil {
+			delete(r, id)
 		}
 	}
 }
@@ -81,13 +110,18 @@ func isMovingOn(p *wire.PersistentInstance, node wire.NodeName) bool {
 	return p != nil && p.Move != nil && p.Status.Phase != wire.PhaseRemoving && (p.Move.From == node || p.Move.To == node)
 }
 
-func (s *Service) startStage(ctx context.Context, p *wire.PersistentInstance) (stop func()) {
+func (s *Service) startStage(ctx context.Context, p *wire.PersistentInstance, rest time.Duration) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
 
 	go func() {
 		defer close(done)
-		(&moveStage{Service: s, row: p, folder: s.folderOf(p.ID, p.Bodies.Identity)}).run(ctx)
+		stage := &moveStage{Service: s, row: p, folder: s.folderOf(p.ID, p.Bodies.Identity)}
+		if rest > 0 {
+			stage.pauseFailure = p.Move.Reason
+			retry.Sleep(ctx, rest)
+		}
+		stage.run(ctx)
 	}()
 	return func() {
 		cancel()
@@ -100,15 +134,13 @@ type moveStage struct {
 	*Service
 	row    *wire.PersistentInstance
 	folder Folder
+	// pauseFailure says why the previous pause has failed. It stays in the status until a pause succeeds.
+	pauseFailure string
 }
 
 // run repeats the work until ctx ends, which the next stage does. A single failure may only mean that the
 // other agent has yet to learn of the move.
 func (m *moveStage) run(ctx context.Context) {
-	if m.row.Move.Reason != "" && m.row.Move.Stage == wire.MoveCopying {
-		retry.Sleep(ctx, pauseAgainAfter)
-	}
-
 	for failures := 0; ctx.Err() == nil; retry.Sleep(ctx, movePause) {
 		err := m.step(ctx)
 		if err == nil || ctx.Err() != nil {
@@ -187,7 +219,7 @@ func (m *moveStage) copyFiles(ctx context.Context) error {
 	if p, _ := m.cfg.View().Persistent(m.row.ID); p == nil || p.Status.Phase != wire.PhaseReady {
 		return wire.Errorf(wire.CodeUnavailable, "it waits until the bucket is ready")
 	}
-	return m.advance(ctx, wire.MovePausing, "")
+	return m.advance(ctx, wire.MovePausing, m.pauseFailure)
 }
 
 // takeOver lets the bucket serve again after any failure. If the outcome of the switch is unknown, Raft

@@ -52,14 +52,18 @@ func newMoving(t *testing.T) *moving {
 		return s
 	}
 	m.from, m.to = newNode("n1"), newNode("n2")
-
-	spec := wire.StorageSpec{Exclusive: true, Bodies: &wire.Bodies{Node: "n1", Identity: movingIdentity}}
-	m.raft.Must(t, state.CreateStorage{ID: "corpus", Spec: spec, Password: "own"})
-	m.raft.Must(t, state.MoveBucket{ID: "corpus", CreateIndex: m.row().CreateIndex, Move: &wire.BucketMove{From: "n1", To: "n2", Stage: wire.MoveCopying}})
+	m.begin()
 
 	m.must(m.folder(m.from).Create())
 	m.write(m.from, map[string]string{"00/kept": "body", "01/growing": "half", "02/deleted": "body", "database/data/rows": "first"})
 	return m
+}
+
+// begin creates the bucket in Raft, and begins its move.
+func (m *moving) begin() {
+	spec := wire.StorageSpec{Exclusive: true, Bodies: &wire.Bodies{Node: "n1", Identity: movingIdentity}}
+	m.raft.Must(m, state.CreateStorage{ID: "corpus", Spec: spec, Password: "own"})
+	m.raft.Must(m, state.MoveBucket{ID: "corpus", CreateIndex: m.row().CreateIndex, Move: &wire.BucketMove{From: "n1", To: "n2", Stage: wire.MoveCopying}})
 }
 
 // serveFolder stands in for the route of the old node.
