@@ -113,17 +113,28 @@ func (s *Service) CheckOwner(p *wire.PersistentInstance) error {
 		return nil
 	}
 
-	if stored, found := s.verdicts.Load(dir.path); found {
-		// One caller at a time looks again, so a disk that hangs does not stop all who need only the database.
-		last := stored.(verdict)
-		isFresh := last.isLooking || time.Since(last.at) < verdictAge
-		if isFresh || !s.verdicts.CompareAndSwap(dir.path, last, verdict{err: last.err, isLooking: true}) {
-			return last.err
-		}
+	var err error
+	look := func() {
+		err = dir.checkOwner()
+		s.verdicts.Store(dir.path, verdict{err: err, at: time.Now()})
 	}
 
-	err := dir.checkOwner()
-	s.verdicts.Store(dir.path, verdict{err: err, at: time.Now()})
+	stored, found := s.verdicts.Load(dir.path)
+	if !found {
+		look()
+		return err
+	}
+
+	// One caller at a time looks again, so a disk that hangs does not stop all who need only the database.
+	last := stored.(verdict)
+	isFresh := last.isLooking || time.Since(last.at) < verdictAge
+	if isFresh || !s.verdicts.CompareAndSwap(dir.path, last, verdict{err: last.err, isLooking: true}) {
+		return last.err
+	}
+
+	if !s.disk.run(look, func() {}) {
+		return last.err
+	}
 	return err
 }
 

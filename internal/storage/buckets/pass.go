@@ -36,6 +36,10 @@ func (s *Service) Passer(id wire.FrameDBID, to *Recipient) *Passer {
 // Open returns a body that the program verifies itself. It returns nil after any failure. An ordinary get
 // then meets that failure, and marks the damage or reads another copy.
 func (p *Passer) Open(name bodies.Name, info objects.Info) *os.File {
+	if p.service.disk.hangs() {
+		return nil
+	}
+
 	file, err := p.dir.File(name, info.Size)
 	if err != nil {
 		return nil

@@ -84,6 +84,7 @@ type Service struct {
 	judge    unreadable.Judge // of bodies, by their bucket's identity
 
 	verifications, fetches *flights
+	disk                   diskWatchdog
 
 	incoming         incoming
 	unrecorded       unrecorded

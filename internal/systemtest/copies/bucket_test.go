@@ -1,8 +1,11 @@
 package copies
 
 import (
+	"context"
+	"errors"
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/framedb/framedb/internal/testkit/agenttest"
@@ -79,4 +82,29 @@ func TestBucketRefusesCopiesThatCannotBeMet(t *testing.T) {
 		all, err := a.Client().PersistentInstances(t.Context())
 		return err == nil && len(all) == 0
 	}))
+}
+
+func TestBucketReadsAnotherCopyWhileItsOwnFileHangs(t *testing.T) {
+	t.Parallel()
+	s := newBucketSite(t)
+	s.createBucket("--copies 3")
+	s.write()()
+	s.checkFolders()
+
+	// Opening a FIFO blocks until it has a writer.
+	reader := s.Agents[0]
+	for _, path := range buckettest.Bodies(t, folderOf(reader)) {
+		agenttest.Must(t, errors.Join(os.Remove(path), syscall.Mkfifo(path, 0o444)))
+	}
+
+	store, err := reader.Client().Objects(t.Context(), instance)
+	agenttest.Must(t, err)
+	ctx, cancel := context.WithTimeout(t.Context(), polltest.Timeout)
+	defer cancel()
+
+	for key, want := range s.ledger {
+		if got, _, err := store.ReadAll(ctx, key, int64(len(want))); err != nil || string(got) != want {
+			t.Fatalf("got %d bytes and %v for %s, want the %d of another copy", len(got), err, key, len(want))
+		}
+	}
 }

@@ -1,0 +1,131 @@
+package buckets
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+
+	"github.com/framedb/framedb/internal/buffers"
+	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/testkit/noisetest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
+)
+
+// hangingDisk is a store, and each of its bodies. One of its calls waits until recovers is closed.
+type hangingDisk struct {
+	bodies.Store
+	hangsIn       string
+	recovers      chan struct{}
+	opens, closes atomic.Int32
+}
+
+func (d *hangingDisk) await(call string) {
+	if call == d.hangsIn {
+		<-d.recovers
+	}
+}
+
+func (d *hangingDisk) Open(context.Context, bodies.Section) (io.ReadCloser, error) {
+	d.opens.Add(1)
+	d.await("open")
+	return d, nil
+}
+
+func (d *hangingDisk) Read(p []byte) (int, error) {
+	d.await("read")
+	return copy(p, "disk"), nil
+}
+
+func (d *hangingDisk) Close() error {
+	d.closes.Add(1)
+	return nil
+}
+
+func readSection(ctx context.Context, store bodies.Store, p []byte) error {
+	body, err := store.Open(ctx, bodies.Section{})
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+
+	_, err = io.ReadFull(body, p)
+	return err
+}
+
+func TestOwnCopyFailsWhileItsDiskHangs(t *testing.T) {
+	for _, call := range []string{"open", "read"} {
+		synctest.Test(t, func(t *testing.T) {
+			disk := &hangingDisk{hangsIn: call, recovers: make(chan struct{})}
+			store := ownCopy{Store: disk, dog: new(diskWatchdog), buffers: new(buffers.Pool)}
+
+			piece := []byte("peer")
+			for range 2 {
+				if err := readSection(t.Context(), store, piece); !isWaitable(err) {
+					t.Errorf("%s: got %v, want an error that is no damage", call, err)
+				}
+			}
+			if opens, closes := disk.opens.Load(), disk.closes.Load(); opens != 1 || closes != 0 {
+				t.Errorf("%s: got %d opens and %d closes while the disk hangs, want 1 and 0", call, opens, closes)
+			}
+
+			close(disk.recovers)
+			synctest.Wait()
+			if closes := disk.closes.Load(); closes != 1 || string(piece) != "peer" {
+				t.Errorf("%s: got %d closes and %q after the late answer, want 1 and the caller's bytes", call, closes, piece)
+			}
+
+			if err := readSection(t.Context(), store, piece); err != nil || string(piece) != "disk" {
+				t.Errorf("%s: got %q and %v after the disk has recovered, want its bytes", call, piece, err)
+			}
+		})
+	}
+}
+
+func TestOwnCopyReadsAFileFromItsPosition(t *testing.T) {
+	content, path := noisetest.Bytes("a", 3*pieceSize+1), filepath.Join(t.TempDir(), "body")
+	if err := os.WriteFile(path, content, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	file, err := os.Open(path)
+	if err == nil {
+		_, err = file.Seek(bodies.BlockSize, io.SeekStart)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	body := &ownBody{from: ownCopy{dog: new(diskWatchdog), buffers: new(buffers.Pool)}, body: file}
+	defer body.Close()
+	if got, err := io.ReadAll(body); err != nil || !bytes.Equal(got, content[bodies.BlockSize:]) {
+		t.Errorf("got %d bytes and %v, want the file after its first block", len(got), err)
+	}
+}
+
+func TestCheckOwnerKeepsItsVerdictWhileTheDiskHangs(t *testing.T) {
+	tiertest.Slow(t)
+	t.Parallel()
+	m := newMoving(t)
+	folder := m.folder(m.from).path
+	m.from.verdicts.Store(folder, verdict{}) // an outdated one
+
+	// Opening a FIFO blocks until it has a writer.
+	description := filepath.Join(folder, descriptionFile)
+	m.must(syscall.Mkfifo(description, 0o600))
+	result := make(chan error, 1)
+	go func() { result <- m.from.CheckOwner(m.row()) }()
+
+	polltest.Until(t, "the check returns", polltest.Holds(func() bool { return len(result) > 0 }))
+	m.must(<-result)
+
+	writer, err := os.OpenFile(description, os.O_WRONLY, 0)
+	m.must(err)
+	m.must(writer.Close())
+	polltest.Until(t, "the disk counts as recovered", polltest.Holds(func() bool { return !m.from.disk.hangs() }))
+}
