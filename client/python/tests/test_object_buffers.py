@@ -1,4 +1,4 @@
-"""`get_into` and `view`."""
+"""`get_into`, `view`, and puts of arrays."""
 
 from __future__ import annotations
 
@@ -99,6 +99,24 @@ def test_get_into_refuses_a_bad_buffer(bucket: framedb.Objects, buffer: Any, pro
     with pytest.raises(framedb.InvalidArgumentError, match=problem) as e:
         bucket.get_into("never", buffer)
     assert e.value.field == "buffer"
+
+
+@pytest.mark.parametrize("dtype", ["M8[ns]", "m8[s]", [("O", "M8[s]")], [("O", "i8")]])
+@pytest.mark.parametrize("step", [1, 2])
+def test_put_takes_the_arrays_that_get_into_fills(bucket: framedb.Objects, prefix: str, dtype: Any, step: int) -> None:
+    values = np.frombuffer(DATA[:4800], dtype)[::step]
+
+    bucket.put(prefix + "a", values)
+    assert bucket.get(prefix + "a") == values.tobytes()
+
+
+@pytest.mark.parametrize("values", [np.array(["cat", "dog"], object), np.zeros(2, "i4,O"), (ctypes.py_object * 2)()])
+def test_put_refuses_an_array_of_python_objects(bucket: framedb.Objects, prefix: str, values: Any) -> None:
+    with pytest.raises(framedb.InvalidArgumentError, match="content: it holds Python objects"):
+        bucket.put(prefix + "a", memoryview(values))
+    with pytest.raises(framedb.InvalidArgumentError, match="content: it holds Python objects"):
+        bucket.put(prefix + "a", [values])
+    assert not bucket.exists(prefix + "a")
 
 
 @pytest.mark.parametrize("size", SIZES)

@@ -11,6 +11,7 @@ import socketserver
 import tempfile
 import threading
 from collections.abc import Iterator
+from datetime import timedelta
 from pathlib import Path
 from typing import Any
 
@@ -86,6 +87,20 @@ def test_object_put_of_empty_content_is_silent(objects: framedb.Objects, caplog:
         for content in contents:
             assert objects.put("empty", content).size == 0
     assert caplog.messages == []
+
+
+@pytest.mark.parametrize("ttl", [0, -1, 0.0001, 1e12, float("nan"), "1h", timedelta(hours=1)])
+def test_object_put_refuses_a_bad_ttl(objects: framedb.Objects, ttl: Any) -> None:
+    with pytest.raises(framedb.InvalidArgumentError, match="give a number of seconds") as e:
+        objects.put("never", b"x", ttl=ttl)
+    assert e.value.field == "ttl"
+
+
+@pytest.mark.parametrize("content", [None, 5])
+def test_object_put_refuses_content_without_bytes(objects: framedb.Objects, content: Any) -> None:
+    with pytest.raises(framedb.InvalidArgumentError, match="give bytes") as e:
+        objects.put("never", content)
+    assert e.value.field == "content"
 
 
 def test_object_list_sorts_a_cluster_on_request(objects: framedb.Objects, monkeypatch: pytest.MonkeyPatch) -> None:

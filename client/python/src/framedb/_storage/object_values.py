@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import re
 from collections.abc import Callable, Iterable, Mapping
@@ -15,6 +16,8 @@ Progress: TypeAlias = Callable[[int, "int | None"], None]
 """Called with the bytes that were moved so far, and the size of the object, None if it is not known."""
 
 Content: TypeAlias = "bytes | bytearray | memoryview | os.PathLike[str] | IO[bytes] | Iterable[bytes]"
+
+_LONGEST_TTL = 2**63 // 10**9  # seconds; the agent counts nanoseconds in 64 bits
 
 
 @dataclass(frozen=True)
@@ -66,8 +69,18 @@ def as_bytes(chunk: Any) -> memoryview:
     try:
         view = memoryview(chunk)
     except (TypeError, ValueError) as e:
+        if hasattr(chunk, "__array_interface__") and _is_plain_array(chunk):  # numpy does not export dates
+            return memoryview(chunk.tobytes())
         raise invalid("content", f"it gives a {type(chunk).__name__}: give bytes, and open files with 'rb'") from e
+
+    if "O" in view.format and "O" in re.sub(":[^:]*:", "", view.format):  # colons enclose the name of a field
+        raise invalid("content", "it holds Python objects, not their bytes: serialize them, or give a numeric array")
     return view.cast("B") if view.c_contiguous and view.nbytes else memoryview(view.tobytes())
+
+
+def _is_plain_array(array: Any) -> bool:
+    """Report whether a value is a numpy array without pointers to Python objects."""
+    return hasattr(array, "dtype") and not getattr(array.dtype, "hasobject", True)
 
 
 def writable_bytes(buffer: Any) -> memoryview:
@@ -154,5 +167,14 @@ def put_headers(
     if meta:
         headers |= meta_headers(meta)
     if ttl is not None:
-        headers["X-Framedb-Ttl"] = f"{float(ttl):f}s"
+        headers["X-Framedb-Ttl"] = _ttl_header(ttl)
     return headers | condition_headers(if_absent, if_match)
+
+
+def _ttl_header(ttl: float) -> str:
+    with contextlib.suppress(TypeError, ValueError, OverflowError):
+        if 0.001 <= float(ttl) <= _LONGEST_TTL:
+            return f"{float(ttl):f}s"
+
+    remedy = f"give a number of seconds from 0.001 to {_LONGEST_TTL}, or None for no expiry"
+    raise invalid("ttl", f"{ttl!r:.100} is not a valid TTL: {remedy}")

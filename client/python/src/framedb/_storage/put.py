@@ -129,5 +129,7 @@ def _split(content: Any, size: int | None) -> Iterator[Any]:
         while remaining > 0 and (chunk := content.read(min(remaining, _CHUNK_SIZE))):
             remaining -= len(chunk)
             yield chunk
-    else:
+    elif hasattr(content, "__iter__") or hasattr(content, "__getitem__"):
         yield from content
+    else:
+        raise invalid("content", f"it is a {type(content).__name__}: give bytes, a pathlib.Path or an open file")
