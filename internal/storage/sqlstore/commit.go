@@ -90,16 +90,23 @@ func (h *lockedKey) replace(ctx context.Context, m *meta, opts objects.PutOption
 	if err := h.retireParts(ctx); err != nil {
 		return err
 	}
-	res, err := h.tx.StmtContext(ctx, h.b.stmt.setMeta).ExecContext(ctx, m.version[:], m.expires, m.encode(), []byte(h.key), string(h.key), len(h.key))
-	if err != nil {
-		return err
-	}
-	if n, err := res.RowsAffected(); err != nil {
-		return err
-	} else if n == 0 {
+	isSet, err := h.setMeta(ctx, m, len(h.key))
+	if err == nil && !isSet {
 		return h.collisionError(ctx)
 	}
-	return nil
+	return err
+}
+
+// setMeta changes nothing if data_table has the key in a row whose own key is longer than maxLength.
+func (h *lockedKey) setMeta(ctx context.Context, m *meta, maxLength int) (isSet bool, err error) {
+	update := h.tx.StmtContext(ctx, h.b.stmt.setMeta)
+	res, err := update.ExecContext(ctx, m.version[:], m.expires, m.encode(), []byte(h.key), string(h.key), maxLength)
+	if err != nil {
+		return false, err
+	}
+
+	n, err := res.RowsAffected()
+	return n > 0, err
 }
 
 // collisionError returns an error that names the row with which the key collides. The error rolls

@@ -192,14 +192,24 @@ func (b *Backend) insertBody(ctx context.Context, tx *sql.Tx, in *insertion) err
 	if err != nil {
 		return err
 	}
-	if locked.exists() {
+	if locked.exists() || locked.damaged {
 		return errNotTogether
 	}
+	if err := in.meta.swap.check(locked.version); err != nil {
+		return err
+	}
 
-	opts := objects.PutOptions{TTL: in.ttl, Condition: objects.Condition{IfAbsent: true}}
-	return locked.replace(ctx, in.meta, opts, func(ctx context.Context, tx *sql.Tx) error {
-		return in.body.attachBody(ctx, tx, in.meta)
-	})
+	b.clock.stamp(in.meta, locked.now, in.ttl)
+	if err := in.body.attachBody(ctx, tx, in.meta); err != nil {
+		return err
+	}
+
+	// Any row of data_table stands in the way, so the key needs no statement that looks for one.
+	isSet, err := locked.setMeta(ctx, in.meta, 0)
+	if err == nil && !isSet {
+		return errNotTogether
+	}
+	return err
 }
 
 // valuesOf returns the arguments of insertMetas and insertRows for the objects without a body.
