@@ -61,7 +61,7 @@ func (d *Dir) Write(_ context.Context, name bodies.Name, r io.Reader, size int64
 	}
 
 	path := d.pathOf(name)
-	w := &bodyWriter{dir: d, path: path}
+	w := &bodyWriter{dir: d, path: path, size: size}
 	if d.isMember {
 		defer d.incoming.begin(name)()
 		w.path = d.incomingPathOf(name)
@@ -92,10 +92,11 @@ func (d *Dir) Write(_ context.Context, name bodies.Name, r io.Reader, size int64
 
 // bodyWriter writes one file.
 type bodyWriter struct {
-	dir              *Dir
-	path             string
-	file             *os.File // nil before the first bytes, so that a write which has read nothing can be repeated
-	written, flushed int64
+	dir                         *Dir
+	path                        string
+	file                        *os.File // nil before the first bytes, so that a write which has read nothing can be repeated
+	size                        int64    // the bytes that will be written, or less if that is unknown
+	written, flushed, allocated int64
 }
 
 func (w *bodyWriter) copyFrom(r io.Reader) error {
@@ -121,6 +122,16 @@ func (w *bodyWriter) write(piece []byte) error {
 		if err := w.create(); err != nil {
 			return w.dir.explain(err)
 		}
+	}
+
+	if len(piece) == 0 {
+		return nil
+	}
+
+	// One stride at a time, so that a put which stalls holds little space that it has not filled.
+	if w.written >= w.allocated && w.written < w.size {
+		w.allocated = min(w.written+strideSize, w.size)
+		allocate(w.file, w.written, w.allocated-w.written)
 	}
 
 	if _, err := w.file.Write(piece); err != nil {

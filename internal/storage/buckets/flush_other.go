@@ -11,6 +11,9 @@ import (
 // startFlush leaves everything to the final sync.
 func startFlush(*os.File, int64, int64) {}
 
+// allocate leaves that to the writes.
+func allocate(*os.File, int64, int64) {}
+
 // syncDisk syncs all file systems.
 func syncDisk(string) error {
 	unix.Sync()
