@@ -6,12 +6,14 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"strconv"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/buffers"
 	"github.com/framedb/framedb/internal/peers/peerauth"
 	"github.com/framedb/framedb/internal/storage/bodies"
 )
@@ -55,6 +57,32 @@ func (r remote) Write(ctx context.Context, name bodies.Name, body io.Reader, siz
 		return wire.Errorf(wire.CodeUnavailable, "node %s has received other bytes than were sent: check the network, and retry", r.node)
 	}
 	return nil
+}
+
+// dial connects to another agent.
+func (s *Service) dial(ctx context.Context, _, addr string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+
+	conn, err := s.cfg.Dial(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	return peerConn{Conn: conn, buffers: &s.buffers}, nil
+}
+
+// peerConn sends a request's body in large pieces. net/http would wake the other agent for each 32 KiB.
+type peerConn struct {
+	net.Conn
+	buffers *buffers.Pool
+}
+
+func (c peerConn) ReadFrom(r io.Reader) (int64, error) {
+	buffer := c.buffers.Get(pieceSize)
+	defer c.buffers.Put(buffer)
+
+	// The connection's own ReadFrom would ignore the buffer.
+	return io.CopyBuffer(struct{ io.Writer }{c.Conn}, r, buffer.Bytes[:pieceSize])
 }
 
 // Open implements bodies.Store.

@@ -111,16 +111,11 @@ func New(cfg Config) *Service {
 		cfg.DiskLimit = noDiskLimit
 	}
 
-	dial := func(ctx context.Context, _, addr string) (net.Conn, error) {
-		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
-		defer cancel()
-		return cfg.Dial(ctx, addr)
-	}
-
-	s := &Service{cfg: cfg, peers: &http.Transport{
-		DialContext: dial, MaxIdleConnsPerHost: maxIdle, IdleConnTimeout: idleTimeout, DisableCompression: true,
+	s := &Service{cfg: cfg}
+	s.peers = &http.Transport{
+		DialContext: s.dial, MaxIdleConnsPerHost: maxIdle, IdleConnTimeout: idleTimeout, DisableCompression: true,
 		ExpectContinueTimeout: 2 * stallLimit, // the watchdog comes first
-	}}
+	}
 	s.verifications, s.fetches = newFlights(maxVerifications), newFlights(maxFetches)
 	s.holds.byKey = map[holdKey]*hold{}
 	s.links = s.newLinks()
