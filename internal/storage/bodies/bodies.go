@@ -94,6 +94,11 @@ type Bucket struct {
 	ForcedAt func() time.Time
 	// Recorder is nil if the bodies have no records.
 	Recorder Recorder
+	// Recorded returns those of the bodies that have a record. It is nil unless this node alone has the bodies.
+	Recorded func([]Name) ([]Name, error)
+	// SpareLife returns how long before its put a version may be announced. Nil is like 0. An older copy of the
+	// database has the announcements of those later puts, so each sweep must then know Recorded or ForcedAt.
+	SpareLife func() time.Duration
 	// Linker is nil if a body cannot get a second name.
 	Linker Linker
 	// AdmitLarge refuses objects above objects.MaxSize while an agent could not serve them. Nil admits them.

@@ -8,7 +8,8 @@ const MaxRecord = 9 << 20
 // Recorder keeps a record for each body, from which a lost database can be rebuilt. sqlstore/record.go
 // has the format. A Store with a Recorder removes a record together with its body.
 type Recorder interface {
-	// WriteRecord returns nil if the record survives a power failure, or if its body is gone. All
-	// records of one body are equal, so it may be repeated, also concurrently.
+	// WriteRecord returns nil if the record is written, or if its body is gone. The record is synced within
+	// 5 s, and before the Store removes an earlier version of its key. All records of one body are equal,
+	// so it may be repeated, also concurrently.
 	WriteRecord(ctx context.Context, name Name, record []byte) error
 }

@@ -43,6 +43,8 @@ type Dir struct {
 
 	addrFlag    string // see Config.AddrFlag
 	unrecorded  *unrecorded
+	unsynced    *unsynced
+	catalogs    bodies.Catalogs // may be nil
 	folderSyncs *folderSyncs
 	incoming    *incoming
 	// isMember says that the folder is one of three.
@@ -178,8 +180,11 @@ func (d *Dir) Open(_ context.Context, s bodies.Section) (io.ReadCloser, error) {
 }
 
 // Remove implements bodies.Store.
-func (d *Dir) Remove(_ context.Context, names []bodies.Name) error {
+func (d *Dir) Remove(ctx context.Context, names []bodies.Name) error {
 	if err := d.Probe(); err != nil {
+		return err
+	}
+	if err := d.syncSuccessors(ctx, names); err != nil {
 		return err
 	}
 

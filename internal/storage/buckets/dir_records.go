@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/disk/atomicfile"
@@ -18,7 +19,7 @@ import (
 // agent of format 6 does not look into it.
 //
 //	records/                mode 0700, like its subfolders
-//	  complete              exists once each body has had a record
+//	  complete              exists once each body has had a record; its mtime is that of markSynced
 //	  00/ to ff/            the first two digits of a name; created on first use
 //	    NAME.record         mode 0600; sqlstore/record.go has the format
 //	    NAME.unused         a record that a rebuild has not used; its body is a stray
@@ -39,14 +40,17 @@ func (d *Dir) RecordPath(name bodies.Name) string {
 
 // WriteRecord implements bodies.Recorder.
 func (d *Dir) WriteRecord(_ context.Context, name bodies.Name, record []byte) error {
-	err := d.writeRecord(name, record, true)
-	if err == nil {
-		d.unrecorded.remove(name)
+	if err := d.writeRecord(name, record); err != nil {
+		return err
 	}
-	return err
+
+	d.unrecorded.remove(name)
+	d.unsynced.add(d, name)
+	return nil
 }
 
-func (d *Dir) writeRecord(name bodies.Name, record []byte, syncs bool) error {
+// writeRecord syncs nothing.
+func (d *Dir) writeRecord(name bodies.Name, record []byte) error {
 	if err := d.checkOwner(); err != nil {
 		return err
 	}
@@ -61,9 +65,6 @@ func (d *Dir) writeRecord(name bodies.Name, record []byte, syncs bool) error {
 	_, err = file.Write(record)
 	if err == nil {
 		err = file.Truncate(int64(len(record)))
-	}
-	if err == nil && syncs {
-		err = errors.Join(file.Sync(), d.folderSyncs.syncNameOf(path))
 	}
 	if closeErr := file.Close(); err == nil {
 		err = closeErr
@@ -130,11 +131,23 @@ func (d *Dir) readRecord(name bodies.Name) (sqlstore.Record, error) {
 // HasAllRecords reports whether each body has been given a record, so that a rebuild can find it.
 // That is false for a bucket of format 6, until its upgraded owner has written them.
 func (d *Dir) HasAllRecords() (bool, error) {
-	_, err := os.Stat(filepath.Join(d.path, recordsFolder, completeFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
+	until, err := d.syncedUntil()
+	return !until.IsZero(), err
+}
+
+// Recorded implements bodies.Bucket.Recorded. A damaged record counts too.
+func (d *Dir) Recorded(names []bodies.Name) (recorded []bodies.Name, err error) {
+	for _, name := range names {
+		switch _, err := os.Lstat(d.RecordPath(name)); {
+		case err == nil:
+			recorded = append(recorded, name)
+		case !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR):
+			return nil, d.explain(err)
+		}
 	}
-	return err == nil, d.explain(err)
+
+	// A disk that is not mounted looks like one without records.
+	return recorded, d.Probe()
 }
 
 func (d *Dir) markAllRecorded() error {
@@ -145,9 +158,4 @@ func (d *Dir) markAllRecorded() error {
 	return d.explain(atomicfile.Write(filepath.Join(folder, completeFile), nil, 0o600))
 }
 
-func removeIfPresent(path string) error {
-	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
-}
+func removeIfPresent(path string) error { return unlessMissing(os.Remove(path)) }

@@ -85,6 +85,7 @@ func newTrio(t testing.TB, server *mysqltest.Server) *trio {
 	row := b.row()
 	backend, err := buckettest.Open(t, dsn, bodies.Bucket{
 		ID: row.ID, Identity: row.Bodies.Identity, Creating: true, Members: b.members, ForcedAt: func() time.Time { return b.forcedAt },
+		SpareLife: func() time.Duration { return time.Hour },
 	})
 	noError(t, err)
 	b.store, b.catalog = objects.New(backend), sqlstore.CatalogOf(backend)
@@ -103,6 +104,7 @@ func (b *trio) newNode(name wire.NodeName) *trioNode {
 		Catalogs: func(_ context.Context, _ wire.FrameDBID, f func(bodies.Catalog) error) error { return f(b.catalog) },
 	})}
 	b.Cleanup(n.service.ReleaseFolders)
+	b.Cleanup(n.service.Close)
 
 	n.Dir = n.service.Dir(rowOfMembers(n))
 	n.restart()

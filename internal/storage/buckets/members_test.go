@@ -57,6 +57,8 @@ func TestMembersKeepAllBodies(t *testing.T) {
 		"a former folder with the last copy stays": testFormerFolderWithTheLastCopyStays,
 		"a new member takes a moved disk":          testNewMemberTakesAMovedDisk,
 		"a new member leaves an adopted folder":    testNewMemberLeavesAnAdoptedFolder,
+		"a new member owes unused versions":        testNewMemberBesideUnusedAnnouncements,
+		"a forced move spares a put in progress":   testForcedMoveSparesAPutInProgress,
 		"a walk finds a short file":                testWalkFindsAShortFile,
 		"a fetch combines damaged copies":          testFetchCombinesDamagedCopies,
 		"a read of a swept body is no outage":      testReadOfASweptBodyIsNoOutage,
@@ -245,6 +247,8 @@ func testNewMemberGetsHiddenObjects(b *trio) {
 	// The former member's debts go with it.
 	b.nodes[0].isDown.Store(true)
 	b.put("a")
+	_, err = b.store.Sweep(b.Context(), objects.SweepAges{}) // the new member would owe the unused announcements
+	noError(b, err)
 	next := b.move(0, "n4")
 	b.settle()
 

@@ -15,9 +15,21 @@ import (
 	"github.com/framedb/framedb/internal/storage/bodies"
 )
 
+// recentRecords is how far before the last noted sync a start begins to read records.
+// It covers the kernel's own delay after a killed agent, and a clock that is set back.
+const recentRecords = 10 * time.Minute
+
 // allAgentsRecord reports whether no agent is left that puts a body without its record.
 func (s *Service) allAgentsRecord() bool {
 	return s.cfg.View != nil && s.cfg.View().FeatureLevel() >= int(feature.Links)
+}
+
+// spareLife implements bodies.Bucket.SpareLife. It is 0 while an agent is left whose sweep gives up a body that has a record.
+func (s *Service) spareLife() time.Duration {
+	if s.cfg.View == nil || s.cfg.View().FeatureLevel() < int(feature.Copies) {
+		return 0
+	}
+	return 5 * time.Second
 }
 
 // unrecorded has the bodies that this agent has written, and that still wait for their records. So
@@ -81,12 +93,54 @@ func (d *Dir) mendRecord(ctx context.Context, catalog bodies.Checker, entry bodi
 	}
 
 	if err = d.checkRoom(int64(len(record))); err == nil {
-		err = d.writeRecord(entry.Name, record, false)
+		err = d.writeRecord(entry.Name, record)
 	}
 	if err != nil {
 		return false, unwrittenRecord{key: entry.Key, cause: err}
 	}
 	return true, nil
+}
+
+// syncSuccessors syncs the records of the objects that have replaced these bodies, so that a rebuild finds
+// one version of each key. Such a record may also be missing, or be damaged by a power failure.
+func (d *Dir) syncSuccessors(ctx context.Context, dead []bodies.Name) error {
+	var keys []objects.Key
+	for _, name := range dead {
+		if record, err := d.readRecord(name); err == nil {
+			keys = append(keys, record.Key())
+		}
+	}
+	if len(keys) == 0 {
+		return nil
+	}
+
+	defer d.unsynced.sync()
+	if d.catalogs == nil {
+		return nil
+	}
+	return d.catalogs(ctx, d.id, func(catalog bodies.Catalog) error { return d.mendRecordsOf(ctx, catalog, keys) })
+}
+
+// mendRecordsOf also adds the intact records to the unsynced ones, because a killed agent may have written them.
+func (d *Dir) mendRecordsOf(ctx context.Context, catalog bodies.Catalog, keys []objects.Key) error {
+	current, err := catalog.FindAll(ctx, keys)
+	if err != nil {
+		return err
+	}
+
+	for _, entry := range current {
+		if !entry.HasBody {
+			continue
+		}
+
+		// A full disk refuses a record, and needs the removal all the more.
+		_, err := d.mendRecord(ctx, catalog, entry)
+		if _, isOfDisk := errors.AsType[unwrittenRecord](err); err != nil && !isOfDisk {
+			return err
+		}
+		d.unsynced.add(d, entry.Name)
+	}
+	return nil
 }
 
 // unwrittenRecord is returned when the disk refuses a record.
@@ -105,15 +159,18 @@ func WriteRecords(ctx context.Context, catalog bodies.Checker, dir *Dir) (writte
 	if err := dir.Probe(); err != nil {
 		return 0, err
 	}
-	wasComplete, err := dir.HasAllRecords()
+	start := time.Now()
+	synced, err := dir.syncedUntil()
 	if err != nil {
 		return 0, err
 	}
+	wasComplete, trusted := !synced.IsZero(), synced.Add(-recentRecords)
 
 	var failure error // the first; one file that cannot be written does not hold up the others
 	err = eachEntry(ctx, catalog, func(entry bodies.Entry) error {
 		// Reading each record would keep a large disk busy for hours. The checks do that slowly.
-		if wasComplete && entry.HasBody && isFilled(dir.RecordPath(entry.Name)) {
+		// A power failure can have left zeros only in the latest ones.
+		if wasComplete && entry.HasBody && isFilledBefore(dir.RecordPath(entry.Name), trusted) {
 			return nil
 		}
 
@@ -132,10 +189,22 @@ func WriteRecords(ctx context.Context, catalog bodies.Checker, dir *Dir) (writte
 	if written > 0 || (!wasComplete && dir.hasBodies()) {
 		err = errors.Join(err, dir.explain(syncDisk(dir.path)))
 	}
-	if err = errors.Join(failure, err); err != nil || wasComplete {
+	if err = errors.Join(failure, err); err == nil && !wasComplete {
+		err = dir.markAllRecorded()
+	}
+	if err != nil {
 		return written, err
 	}
-	return written, dir.markAllRecorded()
+
+	dir.unsynced.isMended.Store(true)
+	dir.markSynced(start)
+	return written, nil
+}
+
+// isFilledBefore reports whether a file has bytes, and was last written before a time.
+func isFilledBefore(path string, limit time.Time) bool {
+	info, err := os.Lstat(path)
+	return err == nil && info.Mode().IsRegular() && info.Size() > 0 && info.ModTime().Before(limit)
 }
 
 func isFilled(path string) bool {

@@ -93,6 +93,8 @@ type Service struct {
 	ownership
 	// refused has the IDs of the buckets whose stores have failed to take a body.
 	refused sync.Map
+	// unsynced has an *unsynced for the path of each folder.
+	unsynced sync.Map
 }
 
 const (
@@ -123,8 +125,10 @@ func New(cfg Config) *Service {
 	return s
 }
 
-// Close ends the verifications and fetches, and closes the idle connections to other agents and stores.
+// Close syncs the records, ends the verifications and fetches, and closes the idle connections to other
+// agents and stores.
 func (s *Service) Close() {
+	s.syncRecords()
 	s.fetches.close()
 	s.verifications.close()
 	s.peers.CloseIdleConnections()
@@ -189,6 +193,10 @@ func (s *Service) Bucket(p *wire.PersistentInstance) (*bodies.Bucket, error) {
 	bucket.CreateIndex, bucket.Judge, bucket.Pages = p.CreateIndex, &s.judge, pages{s, p.ID}
 	bucket.AdmitLarge = func() error { return admitLarge(s.cfg.Features) }
 
+	if p.Bodies.Store == "" { // a store has no records, and each unused version would cost a request
+		bucket.SpareLife = s.spareLife
+	}
+
 	if p.HasFilesOnMembers() {
 		var err error
 		bucket.Members, err = s.membersOf(p)
@@ -208,6 +216,7 @@ func (s *Service) Bucket(p *wire.PersistentInstance) (*bodies.Bucket, error) {
 	case s.cfg.Node:
 		dir := s.Dir(p)
 		bucket.Store, bucket.Recorder, bucket.Linker = dir, dir, dir
+		bucket.Recorded = dir.Recorded
 	default:
 		peer := s.remoteOf(p, node)
 		bucket.Store, bucket.Recorder, bucket.Linker = peer.watched(), peer, peer
@@ -230,6 +239,7 @@ func (s *Service) Dir(p *wire.PersistentInstance) *Dir {
 		id:     p.ID, node: s.cfg.Node, limit: s.cfg.DiskLimit, buffers: &s.buffers, cache: s.cfg.Cache,
 		addrFlag: s.cfg.AddrFlag, unrecorded: &s.unrecorded, guard: func() error { return s.checkFolder(p, path) },
 		folderSyncs: &s.folderSyncs, incoming: &s.incoming, isMember: p.HasFilesOnMembers(),
+		unsynced: s.unsyncedOf(path), catalogs: s.cfg.Catalogs,
 	}
 }
 

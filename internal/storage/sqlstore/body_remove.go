@@ -31,12 +31,7 @@ type bodyRemoval struct {
 // remove deletes the bodies of versions, and then forgets those versions. It halves a batch that fails,
 // until it has found the bodies that are to blame.
 func (r *bodyRemoval) remove(ctx context.Context, versions []any) error {
-	names := make([]bodies.Name, len(versions))
-	for i, v := range versions {
-		column, _ := v.([]byte)
-		copy(names[i][:], column)
-	}
-
+	names := namesOf(versions)
 	err := r.store.Remove(ctx, names)
 	switch {
 	case err == nil:
@@ -57,6 +52,16 @@ func (r *bodyRemoval) remove(ctx context.Context, versions []any) error {
 		}
 	}
 	return nil
+}
+
+// namesOf is the inverse of versionsOf.
+func namesOf(versions []any) []bodies.Name {
+	names := make([]bodies.Name, len(versions))
+	for i, v := range versions {
+		column, _ := v.([]byte)
+		copy(names[i][:], column)
+	}
+	return names
 }
 
 // isOutage reports whether a failure concerns all bodies. A removal of none only asks for the marker.

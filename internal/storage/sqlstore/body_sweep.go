@@ -2,6 +2,7 @@ package sqlstore
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/framedb/framedb/client/objects"
@@ -53,16 +54,35 @@ func (b *Backend) giveUpUploads(ctx context.Context, age time.Duration) error {
 		return err
 	}
 
-	// A put from before a forced move may have been acknowledged, so its body becomes a stray.
-	if b.bucket.ForcedAt != nil {
-		const forget = "DELETE FROM framedb_uploads WHERE dead = 0 AND touched <= ?"
-		if _, err := b.change(ctx, forget, b.bucket.ForcedAt().UnixMilli()); err != nil {
-			return err
-		}
+	if err := b.forgetLostCommits(ctx, silent); err != nil {
+		return err
 	}
 
 	query := "UPDATE framedb_uploads SET dead = 1, touched = 0 WHERE version " + inList(silent) + " AND dead = 0 AND touched <= " + b.dialect.now + " - ?"
 	_, err = b.change(ctx, query, append(silent, milliseconds(age))...)
+	return err
+}
+
+// forgetLostCommits deletes the announcements of puts that may have been acknowledged, so their bodies become strays.
+func (b *Backend) forgetLostCommits(ctx context.Context, silent []any) error {
+	const forget = "DELETE FROM framedb_uploads WHERE dead = 0 AND version "
+
+	if b.bucket.ForcedAt != nil {
+		args := append(slices.Clip(silent), b.bucket.ForcedAt().UnixMilli())
+		_, err := b.change(ctx, forget+inList(silent)+" AND touched <= ?", args...)
+		return err
+	}
+	if b.bucket.Recorded == nil {
+		return nil
+	}
+
+	// A record follows a commit. So a database that still has the announcement is an older copy.
+	recorded, err := b.bucket.Recorded(namesOf(silent))
+	if err != nil || len(recorded) == 0 {
+		return err
+	}
+	versions := versionsOf(recorded)
+	_, err = b.change(ctx, forget+inList(versions), versions...)
 	return err
 }
 

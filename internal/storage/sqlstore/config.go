@@ -161,6 +161,7 @@ type server struct {
 	hidden    atomic.Pointer[Backend] // nil until its first use
 
 	announcements groupcommit.Queue[[]version]
+	spares        spares
 
 	answerLimit time.Duration // answerTimeout, unless a test shortens it
 }

@@ -121,6 +121,7 @@ type statements struct {
 	begin, touch, finish, retire   *sql.Stmt
 	putChunk, putChunks            *sql.Stmt // insert one part and chunkBatch parts, respectively
 	addUsage, usage, usageWithMeta *sql.Stmt // nil unless the database is that of a bucket
+	announced                      *sql.Stmt // likewise; finds an announcement that is not older than a limit
 }
 
 func (b *Backend) prepareAll(ctx context.Context) (statements, error) {
@@ -166,6 +167,7 @@ func (b *Backend) prepareAll(ctx context.Context) (statements, error) {
 	if b.bucket != nil {
 		const used = "CAST(COALESCE(SUM(bytes), 0) AS SIGNED) FROM framedb_usage WHERE slot < ?"
 		all = append(all,
+			statement{&s.announced, "SELECT 1 FROM framedb_uploads WHERE version = ? AND dead = 0 AND touched >= " + d.now + " - ?"},
 			statement{&s.addUsage, "UPDATE framedb_usage SET bytes = bytes + ? WHERE slot = ?"},
 			statement{&s.usage, "SELECT " + used},
 			statement{&s.usageWithMeta, "SELECT (SELECT meta FROM framedb_objects WHERE k = ?), " + used})
@@ -193,6 +195,7 @@ func (s *statements) close() {
 	for _, stmt := range []*sql.Stmt{
 		s.read, s.stat, s.now, s.chunks, s.place, s.lock, s.lockRow, s.lockData, s.putRow, s.dropRow, s.setMeta, s.dropMeta,
 		s.begin, s.touch, s.finish, s.retire, s.putChunk, s.putChunks, s.newMeta, s.newRow, s.readAny, s.addUsage, s.usage, s.usageWithMeta,
+		s.announced,
 	} {
 		if stmt != nil {
 			stmt.Close()

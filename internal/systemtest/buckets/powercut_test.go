@@ -2,8 +2,11 @@ package buckets
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/bodies"
@@ -69,4 +72,63 @@ func putUntilPowerCut(t *testing.T, a *agenttest.Agent, disk agenttest.Disk, fol
 			return isStored
 		}))
 	}
+}
+
+// A put does not wait for the sync of its record.
+func TestRebuildAfterAPowerCutHasTheSyncedRecords(t *testing.T) {
+	t.Parallel()
+	settings := map[wire.Engine][]string{wire.EngineMariaDB: nil, wire.EngineSQLite: {agenttest.WithoutMariaDB}}
+	databases := map[wire.Engine]string{wire.EngineMariaDB: "database", wire.EngineSQLite: "sqlite"}
+
+	for engine, env := range settings {
+		t.Run(string(engine), func(t *testing.T) {
+			t.Parallel()
+			a := agenttest.New(t, env...)
+			disk := a.MountDisk()
+			a.StartReady()
+			a.Framedb("bucket create corpus", 0)
+			a.AwaitEngine("corpus", engine)
+
+			cutAndRebuild := func(stored ...string) {
+				t.Helper()
+				disk.CutPower()
+				agenttest.Must(t, os.RemoveAll(filepath.Join(folderOfCorpus(a), databases[engine])))
+				a.StartReady()
+				a.Framedb("bucket adopt corpus --rebuild", 0, fmt.Sprintf("ready with %d objects", len(stored)))
+				for _, key := range stored {
+					agenttest.Must(t, checkCorpus(a, key, noiseSize))
+				}
+			}
+
+			// The first cut takes the record, and the start writes it again.
+			agenttest.Must(t, putCorpus(a, "mended", noiseSize))
+			disk.CutPower()
+			start := time.Now()
+			a.StartReady()
+			awaitRecordsSynced(t, a, start)
+
+			start = time.Now()
+			agenttest.Must(t, putCorpus(a, "awaited", noiseSize))
+			awaitRecordsSynced(t, a, start)
+			cutAndRebuild("mended", "awaited")
+
+			agenttest.Must(t, putCorpus(a, "replaced", noiseSize+1))
+			agenttest.Must(t, putCorpus(a, "replaced", noiseSize))
+			polltest.Until(t, "the replaced file is swept", polltest.Holds(func() bool { return len(matchesInFolder(a, "??/*")) == 3 }))
+			cutAndRebuild("mended", "awaited", "replaced")
+
+			agenttest.Must(t, putCorpus(a, "stopped", noiseSize))
+			a.MustStop()
+			cutAndRebuild("mended", "awaited", "replaced", "stopped")
+		})
+	}
+}
+
+// awaitRecordsSynced waits until the agent has noted that the records from before a time are on the disk.
+func awaitRecordsSynced(t *testing.T, a *agenttest.Agent, since time.Time) {
+	t.Helper()
+	polltest.Until(t, "the records are synced", polltest.Holds(func() bool {
+		info, err := os.Stat(filepath.Join(folderOfCorpus(a), "records", "complete"))
+		return err == nil && info.ModTime().After(since)
+	}))
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
@@ -34,10 +35,13 @@ func New(t testing.TB, server *mysqltest.Server, configure ...func(*bodies.Bucke
 	row := &wire.PersistentInstance{ID: "corpus"}
 	row.Bodies = &wire.Bodies{Node: "n1", Identity: "0123456789abcdef"}
 
-	dir := buckets.New(buckets.Config{Node: "n1", Dir: t.TempDir()}).Dir(row)
+	service := buckets.New(buckets.Config{Node: "n1", Dir: t.TempDir()})
+	t.Cleanup(service.Close)
+	dir := service.Dir(row)
 	must(t, dir.Create())
 
 	b := &Bucket{DSN: NewDatabase(t, server), Config: bodies.Bucket{ID: row.ID, Identity: row.Bodies.Identity, Creating: true, Store: dir, Recorder: dir, Linker: dir}}
+	b.Config.Recorded, b.Config.SpareLife = dir.Recorded, func() time.Duration { return time.Hour }
 	for _, change := range configure {
 		change(&b.Config)
 	}
