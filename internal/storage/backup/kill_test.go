@@ -176,7 +176,11 @@ func killBackups(t *testing.T, p plan) {
 		p.Backup = backup.Name(fmt.Sprint("backup-", round))
 		ok := false
 		for tries := 0; tries < 9 && !ok; tries++ {
-			done := killed(t, p)
+			child := p
+			endpoint, stop := s3.Listen()
+			child.Target.Endpoint = endpoint
+			done := killed(t, child)
+			stop() // the server may still be storing the child's head
 			if !done {
 				n++
 			}

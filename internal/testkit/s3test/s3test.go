@@ -103,6 +103,12 @@ func (s *Server) Kill() {
 // Restart ends the outage. The server still has its objects.
 func (s *Server) Restart() { s.down.Store(false) }
 
+// Listen serves on a further endpoint. stop waits for its requests, so none of a killed client takes effect later.
+func (s *Server) Listen() (endpoint string, stop func()) {
+	server := httptest.NewServer(http.HandlerFunc(s.serve))
+	return server.Listener.Addr().String(), server.Close
+}
+
 // Publish lets anyone read and list without a signature.
 func (s *Server) Publish() { s.isPublic.Store(true) }
 
