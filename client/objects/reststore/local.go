@@ -162,7 +162,7 @@ func (b *Backend) getBatchLocally(ctx context.Context, keys []objects.Key, limit
 		}
 
 		some := keys[done:min(done+localconn.MaxKeys, len(keys))]
-		n, err := receiveBatch(call, some, limit, contents)
+		n, err := b.receiveBatch(ctx, call, some, limit, contents)
 		done += n
 		if err != nil {
 			call.Fail(err)
@@ -176,7 +176,7 @@ func (b *Backend) getBatchLocally(ctx context.Context, keys []objects.Key, limit
 var errUseHTTP = errors.New("the agent leaves the call to HTTP")
 
 // receiveBatch returns for how many of the keys it has a reply.
-func receiveBatch(call *localconn.Call, keys []objects.Key, limit int64, contents map[objects.Key]objects.Content) (int, error) {
+func (b *Backend) receiveBatch(ctx context.Context, call *localconn.Call, keys []objects.Key, limit int64, contents map[objects.Key]objects.Content) (int, error) {
 	if slices.ContainsFunc(keys, func(key objects.Key) bool { return len(key) > objects.MaxKey }) {
 		return 0, errUseHTTP
 	}
@@ -203,9 +203,12 @@ func receiveBatch(call *localconn.Call, keys []objects.Key, limit int64, content
 		case localconn.File:
 			if reply.Size <= limit {
 				data = make([]byte, reply.Size)
-				reply.File.ReadAt(data, 0) // a failure leaves wrong bytes, which keep drops
+				err = b.local.ReadFile(ctx, b.id, reply.File, data, 0)
 			}
 			reply.File.Close()
+			if err != nil {
+				return i, err
+			}
 		case localconn.Failed:
 			reply.info.Key = key
 		default:

@@ -2,20 +2,27 @@ package reststore
 
 import (
 	"context"
+	"errors"
 	"io"
-	"os"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/buffers"
 	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/storage/localconn"
 )
 
+// passedFile is an *os.File, except in tests.
+type passedFile interface {
+	io.ReaderAt
+	io.Closer
+}
+
 // fileObject reads a file that the agent has passed, and verifies each piece before it returns any of its bytes.
-// After a wrong piece it continues over HTTP, where the agent reads another copy or marks the damage.
+// After a wrong or late piece it continues over HTTP, where the agent reads another copy or marks the damage.
 type fileObject struct {
-	rest *object  // its position is that of the next piece
-	file *os.File // nil after the last piece, and after a wrong one
+	rest *object    // its position is that of the next piece
+	file passedFile // nil after the last piece, and after a wrong or late one
 	// sums has the checksums of the blocks from the next piece on. Without any, the object is one piece.
 	sums      []byte
 	buffer    *buffers.Buffer
@@ -53,8 +60,9 @@ func (o *fileObject) Next(ctx context.Context) ([]byte, error) {
 		o.buffer = o.rest.b.bufs.Get(int(size))
 	}
 
+	isRead := o.readFile(ctx, size)
 	piece := o.buffer.Bytes[:size]
-	if !o.readFile(piece) {
+	if !isRead {
 		if err := o.download(ctx, piece); err != nil {
 			return nil, err
 		}
@@ -71,18 +79,23 @@ func (o *fileObject) isRight(piece []byte) bool {
 	return bodies.Verify(piece, o.sums)
 }
 
-// readFile reports whether the file has the right bytes for the next piece.
-func (o *fileObject) readFile(piece []byte) bool {
+// readFile reports whether it has read the right bytes of the next piece into the buffer. It may replace the buffer.
+func (o *fileObject) readFile(ctx context.Context, size int64) bool {
 	if o.file == nil {
 		return false
 	}
 
-	if _, err := o.file.ReadAt(piece, o.rest.off); err != nil || !o.isRight(piece) {
+	b, piece := o.rest.b, o.buffer.Bytes[:size]
+	err := b.local.ReadFile(ctx, b.id, o.file, piece, o.rest.off)
+	if errors.Is(err, localconn.ErrAbandoned) {
+		o.buffer = b.bufs.Get(int(size))
+	}
+	if err != nil || !o.isRight(piece) {
 		o.closeFile()
 		return false
 	}
 
-	o.rest.off += int64(len(piece))
+	o.rest.off += size
 	if o.rest.off == o.rest.end {
 		o.closeFile()
 	}

@@ -2,7 +2,10 @@
 
 package localconn
 
-import "net"
+import (
+	"io"
+	"net"
+)
 
 // IsSupported is true on the systems that have local connections. Others use HTTP.
 const IsSupported = false
@@ -11,3 +14,5 @@ func isTooManyReferences(error) bool { return false }
 func isReset(error) bool             { return false }
 func unreadByPeer(*net.UnixConn) int { return 0 }
 func hasHungUp(*net.UnixConn) bool   { return false }
+
+func readCached(io.ReaderAt, []byte, int64) int { return 0 }
