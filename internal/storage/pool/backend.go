@@ -211,8 +211,18 @@ func (b *backend) DeleteWith(ctx context.Context, key objects.Key, opts objects.
 	return err
 }
 
-func (b *backend) Sweep(ctx context.Context, ages objects.SweepAges) (objects.Swept, error) {
-	return call(ctx, b, func(db database) (objects.Swept, error) { return db.Sweep(ctx, ages) })
+// Sweep does not count for Drain, and a pause may interrupt it. The sweep of a bucket makes further
+// calls, so it would wait for the pause while the pause waits for it.
+func (b *backend) Sweep(ctx context.Context, ages objects.SweepAges) (swept objects.Swept, err error) {
+	o, db, err := b.enterSpace(ctx)
+	if err != nil {
+		return objects.Swept{}, err
+	}
+	b.pool.calls.end(b.id)
+	defer func() { b.release(o, err) }()
+
+	swept, err = db.Sweep(ctx, ages)
+	return swept, b.explain(b.pool.causeOf(o, err))
 }
 
 // Close does nothing, because the pool owns the connections.

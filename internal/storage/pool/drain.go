@@ -45,7 +45,7 @@ func (c *calls) isIdle(id wire.FrameDBID) bool {
 }
 
 // Drain waits until no call uses an instance. The Locator must already hold back new calls; see Converting.
-// Drain waits neither for those, nor for the reader of an object that is open.
+// Drain does not wait for those, for a sweep, or for the reader of an object that is open.
 //
 // Errors: ctx's error.
 func (p *Pool) Drain(ctx context.Context, id wire.FrameDBID) error {

@@ -35,6 +35,41 @@ func (d slowDatabase) Open(context.Context, objects.Key) (objects.Object, error)
 	return emptyObject{}, nil
 }
 
+func (d slowDatabase) Sweep(context.Context, objects.SweepAges) (objects.Swept, error) {
+	<-d.answers
+	return objects.Swept{}, nil
+}
+
+// The sweep of a bucket makes further calls, which the pause holds back.
+func TestDrainDoesNotWaitForASweep(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		locator, place := make(pausingLocator), memory("corpus", "x")
+		p := New(Config{Locator: locator})
+		defer p.Close()
+
+		db := slowDatabase{answers: make(chan struct{})}
+		o := take(t, p, place)
+		o.backend = db
+		defer p.release(o)
+
+		wantDrained := func(when string) {
+			synctest.Wait()
+			ctx, cancel := context.WithTimeout(t.Context(), 10*drainEvery)
+			defer cancel()
+			if err := p.Drain(ctx, "corpus"); err != nil {
+				t.Errorf("%s: got %v, want no wait", when, err)
+			}
+		}
+
+		go (&backend{pool: p, id: "corpus"}).Sweep(t.Context(), objects.SweepAges{})
+		locator <- place
+		wantDrained("during the sweep")
+
+		close(db.answers)
+		wantDrained("after the sweep")
+	})
+}
+
 func TestDrainWaitsOnlyForAdmittedCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		locator, place := make(pausingLocator), memory("corpus", "x")
