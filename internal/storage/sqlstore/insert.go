@@ -195,9 +195,6 @@ func (b *Backend) insertBody(ctx context.Context, tx *sql.Tx, in *insertion) err
 	if locked.exists() || locked.damaged {
 		return errNotTogether
 	}
-	if err := in.meta.swap.check(locked.version); err != nil {
-		return err
-	}
 
 	b.clock.stamp(in.meta, locked.now, in.ttl)
 	if err := in.body.attachBody(ctx, tx, in.meta); err != nil {
