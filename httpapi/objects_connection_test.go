@@ -123,6 +123,8 @@ func TestLocalConnection(t *testing.T) {
 		"ends for a client that does not read": testConnectionEndsWithoutAReader,
 		"ends after a malformed message":       testConnectionEndsAfterMalformedMessage,
 		"stores nothing of a short put":        testConnectionStoresNoShortPut,
+		"leaves a wait for replicas to HTTP":   testConnectionLeavesReplicasToHTTP,
+		"passes a stranger no writable file":   testConnectionPassesAStrangerNoWritableFile,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -69,6 +69,7 @@ func TestRecordsAndRebuild(t *testing.T) {
 		"the sweep syncs the successor":         testSweepSyncsTheSuccessor,
 		"the sweep mends the successor":         testSweepMendsTheSuccessor,
 		"the sweep outlives a refused record":   testSweepOutlivesARefusedRecord,
+		"a removal needs the database":          testRemovalNeedsTheSuccessor,
 		"the sweep keeps a recorded body":       testSweepKeepsARecordedBody,
 		"a start mends the latest records":      testStartMendsTheLatestRecords,
 		"a rebuild gives the same objects":      testRebuildGivesTheSameObjects,

@@ -110,6 +110,23 @@ func testSweepOutlivesARefusedRecord(r recorded) {
 	wantBodies(r, r.Bucket, 1)
 }
 
+// Without the database, nothing shows that a rebuild would find a later version.
+func testRemovalNeedsTheSuccessor(r recorded) {
+	r.put(bodySize, "a")
+	replaced := r.NameOf(r, "a")
+	r.put(bodySize, "a")
+
+	service := buckets.New(buckets.Config{
+		Node: "n1", Dir: filepath.Dir(r.Dir.Path()),
+		Catalogs: func(context.Context, wire.FrameDBID, func(bodies.Catalog) error) error { return wire.ErrUnavailable },
+	})
+	defer service.Close()
+
+	err := service.Dir(rowOn("n1")).Remove(r.Context(), []bodies.Name{replaced})
+	wantErrorCode(r, "a removal without the database", err, wire.CodeUnavailable)
+	wantBodies(r, r.Bucket, 2)
+}
+
 func testStartMendsTheLatestRecords(r recorded) {
 	r.writeRecords(0)
 	r.restart()

@@ -3,6 +3,7 @@ package buckets
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/internal/buffers"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/testkit/noisetest"
@@ -105,6 +107,26 @@ func TestOwnCopyReadsAFileFromItsPosition(t *testing.T) {
 	defer body.Close()
 	if got, err := io.ReadAll(body); err != nil || !bytes.Equal(got, content[bodies.BlockSize:]) {
 		t.Errorf("got %d bytes and %v, want the file after its first block", len(got), err)
+	}
+}
+
+func TestPasserOpensNoFileWhileTheDiskHangs(t *testing.T) {
+	s := New(Config{Node: "n1"})
+	defer s.Close()
+	p := &Passer{service: s, dir: &Dir{path: t.TempDir()}}
+
+	path := p.dir.pathOf(bodies.Name{1})
+	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+
+	for abandoned, wantFile := range map[int64]bool{0: true, 1: false} {
+		s.disk.abandoned.Store(abandoned)
+		file := p.Open(bodies.Name{1}, objects.Info{})
+		if (file != nil) != wantFile {
+			t.Errorf("with %d calls that hang: got the file %v, want one: %v", abandoned, file, wantFile)
+		}
+		file.Close()
 	}
 }
 

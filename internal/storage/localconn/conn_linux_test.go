@@ -182,6 +182,73 @@ func TestPutKnowsWhenItWasNotStored(t *testing.T) {
 	}
 }
 
+// The agent could otherwise read the last byte after the check, and commit before the connection is closed.
+func TestAbandonHangsUpBeforeItReportsUnreadBytes(t *testing.T) {
+	a := newFakeAgent(t)
+	call := a.Begin(t.Context(), "corpus")
+	defer call.Fail(nil)
+	agent := <-a.ends
+
+	noError(t, call.Request(Message{Kind: Put, Key: "a", Size: 1}, []byte("b")))
+	if isUnread, hungUp := call.abandon(), hasHungUp(agent.socket); !isUnread || !hungUp {
+		t.Errorf("got unread bytes: %v, and a hangup: %v; want both", isUnread, hungUp)
+	}
+}
+
+func TestPoolKeepsNoConnectionWithAnUnreadReply(t *testing.T) {
+	a := newFakeAgent(t)
+	call := a.Begin(t.Context(), "corpus")
+
+	agent, reply := <-a.ends, Message{Kind: UseHTTP}
+	noError(t, errors.Join(agent.Send(reply, nil), agent.Send(reply, nil), agent.Flush()))
+	_, err := call.Receive()
+	noError(t, err)
+
+	call.Finish()
+	if len(a.idle) != 0 {
+		t.Error("the pool has kept the connection")
+	}
+}
+
+func TestReadFileReturnsTheBytesOrAnError(t *testing.T) {
+	want := noisetest.Bytes("a", 2*maxDiskRead+5)
+	path := filepath.Join(t.TempDir(), "a")
+	noError(t, os.WriteFile(path, want, 0o600))
+	cached, err := os.Open(path)
+	noError(t, err)
+	defer cached.Close()
+
+	p := &Pool{Patience: polltest.Timeout}
+	for name, file := range map[string]io.ReaderAt{"from the page cache": cached, "from the disk": bytes.NewReader(want)} {
+		got := make([]byte, len(want)-1)
+		if err := p.ReadFile(t.Context(), "corpus", file, got, 1); err != nil || !bytes.Equal(got, want[1:]) {
+			t.Errorf("%s: got %v, want the bytes after the first", name, err)
+		}
+		if err := p.ReadFile(t.Context(), "corpus", file, got, 2); err != io.EOF {
+			t.Errorf("%s: got %v past the end, want %v", name, err, io.EOF)
+		}
+	}
+}
+
+func TestPoolPausesWhileADiskHangs(t *testing.T) {
+	disk := make(hangingFile)
+	defer close(disk)
+
+	p := &Pool{Patience: time.Nanosecond}
+	err := p.ReadFile(t.Context(), "corpus", disk, make([]byte, 1), 0)
+	if _, isPaused := p.paused["corpus"]; err != ErrAbandoned || !isPaused {
+		t.Errorf("got %v and a pause: %v, want %v and a pause", err, isPaused, ErrAbandoned)
+	}
+}
+
+// hangingFile ends its reads when it is closed.
+type hangingFile chan struct{}
+
+func (f hangingFile) ReadAt([]byte, int64) (int, error) {
+	<-f
+	return 0, io.EOF
+}
+
 func TestPoolReusesAConnectionForItsOwnTarget(t *testing.T) {
 	a := newFakeAgent(t)
 	use := func(id wire.FrameDBID, wantUpgrades int) {

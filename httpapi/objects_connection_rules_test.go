@@ -1,0 +1,183 @@
+//go:build linux
+
+package httpapi_test
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"runtime"
+	"sync/atomic"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/token"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/localconn"
+	"github.com/framedb/framedb/internal/testkit/apitest"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+// countedPuts is the backend of all instances, which are full. Its puts read their object, and return failure.
+type countedPuts struct {
+	objects.Backend
+	puts    atomic.Int32
+	failure error
+	answers chan struct{} // lets a get fail
+}
+
+func (b *countedPuts) Store(wire.FrameDBID) *objects.Store { return objects.New(b) }
+
+func (*countedPuts) Usage(context.Context, wire.FrameDBID) (int64, error) { return 1 << 40, nil }
+
+func (b *countedPuts) configure(cfg *httpapiConfig) { cfg.Objects = b }
+
+func (b *countedPuts) Put(_ context.Context, key objects.Key, src *objects.Source, _ objects.PutOptions) (objects.Info, error) {
+	b.puts.Add(1)
+	_, err := io.Copy(io.Discard, src)
+	return objects.Info{Key: key}, errors.Join(err, b.failure)
+}
+
+func (b *countedPuts) Open(context.Context, objects.Key) (objects.Object, error) {
+	<-b.answers
+	return nil, wire.Errorf(wire.CodeNotFound, "no such object")
+}
+
+func TestLocalConnectionRepeatsOnlyAPutThatChangedNothing(t *testing.T) {
+	t.Parallel()
+	for code, want := range map[wire.Code]int32{wire.CodeOutcomeUnknown: 1, wire.CodeTimeout: 1, wire.CodeUnavailable: 2} {
+		backend := &countedPuts{failure: wire.Errorf(code, "the put has failed")}
+		a := newAPI(t, backend.configure).populate()
+		store := objects.New(apitest.OverConnection.To(t, a.socket(), nil).Backend("disk-1"))
+
+		_, err := store.Put(t.Context(), "a", bytes.NewReader([]byte("b")), objects.PutOptions{})
+		if got := backend.puts.Load(); got != want || wire.CodeOf(err) != code {
+			t.Errorf("got %d attempts and %v, want %d and %s", got, err, want, code)
+		}
+	}
+}
+
+func TestLocalConnectionKeepsANarrowTokenFromOtherSources(t *testing.T) {
+	t.Parallel()
+	tokens, backend := newNarrowTokens(t), &countedPuts{}
+	a := newAPI(t, tokens.configure, backend.configure)
+	a.store.must(t, state.CreateStorage{ID: "archive", Spec: wire.StorageSpec{NodeTag: "node-1", StorageSize: "100Mi"}})
+	a.store.must(t, state.PutIngestion{Source: "gate", Spec: wire.IngestionSpec{Record: &wire.IngestRecord{Instance: "archive"}}})
+	tokens.grant("writer", "sources=cam instances=archive")
+
+	file := filepath.Join(t.TempDir(), "token")
+	rewrite(t, file, narrowToken)
+	secret, err := token.Open(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	store := objects.New(apitest.OverConnection.To(t, a.socket(), secret).Backend("archive"))
+
+	wantRefusal := func(key objects.Key, want error) {
+		t.Helper()
+		if _, err := store.Put(t.Context(), key, bytes.NewReader([]byte("b")), objects.PutOptions{}); !errors.Is(err, want) {
+			t.Errorf("%s: got %v, want %v", key, err, want)
+		}
+	}
+	wantRefusal("notes", wire.ErrDiskFull)
+
+	// This instance has no limit on its room, so only the key stands in the way.
+	a.store.must(t, state.CreateStorage{ID: "results", Spec: wire.StorageSpec{NodeTag: "node-1"}})
+	a.store.must(t, state.PutRecordedStage{RecordedStage: wire.RecordedStage{Stage: "detector", Instance: "results"}})
+	tokens.grant("writer", "sources=cam instances=results")
+	store = objects.New(apitest.OverConnection.To(t, a.socket(), secret).Backend("results"))
+	wantRefusal("recordings/detector.vault/more.jsonl", wire.ErrForbidden)
+}
+
+// A cluster's put is read whole before the store sees it.
+func TestLocalConnectionGivesAClusterNoAbandonedPut(t *testing.T) {
+	t.Parallel()
+	backend := &countedPuts{answers: make(chan struct{})}
+	a := newAPI(t, backend.configure).populate()
+
+	socket, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: a.socket()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer socket.Close()
+
+	fmt.Fprintf(socket, "GET /v1/framedbs/alpha/connection HTTP/1.1\r\nHost: agent\r\nConnection: Upgrade\r\nUpgrade: %s\r\n\r\n", localconn.Protocol)
+	if _, err := http.ReadResponse(bufio.NewReader(socket), nil); err != nil {
+		t.Fatal(err)
+	}
+
+	// The get keeps the agent from the put until the client has hung up.
+	conn := localconn.Accept(socket)
+	conn.Send(localconn.Message{Kind: localconn.Get, Key: "a"}, nil)
+	conn.Send(localconn.Message{Kind: localconn.Put, Key: "a", Size: 1}, []byte("b"))
+	if err := errors.Join(conn.Flush(), socket.CloseWrite()); err != nil {
+		t.Fatal(err)
+	}
+	close(backend.answers)
+
+	for _, want := range []localconn.Kind{localconn.Failed, localconn.UseHTTP} {
+		if reply, err := conn.Receive(); err != nil || reply.Kind != want {
+			t.Errorf("got the kind %d and %v, want %d", reply.Kind, err, want)
+		}
+	}
+	if got := backend.puts.Load(); got != 0 {
+		t.Errorf("got %d puts in the store, want none", got)
+	}
+}
+
+func testConnectionLeavesReplicasToHTTP(s *localSite) {
+	_, err := s.store.Put(s.Context(), "a", bytes.NewReader([]byte("b")), objects.PutOptions{Replicas: 1})
+	if !errors.Is(err, wire.ErrInvalidArgument) {
+		s.Errorf("got %v, want invalid_argument, because a bucket has no replicas", err)
+	}
+}
+
+// connectAsStranger leaves an idle connection of another user in the pool. Only this thread changes its user.
+func (s *localSite) connectAsStranger() {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+
+	actAs := func(user uintptr) {
+		const unchanged = ^uintptr(0)
+		if _, _, errno := unix.RawSyscall(unix.SYS_SETRESUID, unchanged, user, unchanged); errno != 0 {
+			s.Fatal(errno)
+		}
+	}
+	actAs(54321)
+	defer actAs(0)
+	unix.Setfsuid(0) // the socket's folder is closed to other users
+
+	call := s.transport.LocalConnections().Begin(s.Context(), "corpus")
+	if call == nil {
+		s.Fatal("got no local connection")
+	}
+	call.Finish()
+}
+
+func testConnectionPassesAStrangerNoWritableFile(s *localSite) {
+	if os.Geteuid() != 0 {
+		s.Skip("connecting as another user needs root")
+	}
+	s.put("a", wholeFile)
+	s.use(apitest.OverConnection, nil)
+
+	for mode, want := range map[os.FileMode]localconn.Kind{0o444: localconn.File, 0o446: localconn.Bytes} {
+		// A user may have a file that it can change by name anyway, so the stranger must not reach this one.
+		path := s.files.PathOf(s, "a")
+		if err := errors.Join(os.Chmod(path, mode), os.Chmod(filepath.Dir(path), 0o700)); err != nil {
+			s.Fatal(err)
+		}
+
+		s.connectAsStranger()
+		s.wantReply(s.request(localconn.Message{Kind: localconn.Get, Key: "a"}, nil), want)
+	}
+}
