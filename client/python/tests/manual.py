@@ -221,7 +221,8 @@ def shell_with_agent() -> Iterator[Shell]:
         env = {name: value for name, value in os.environ.items() if not name.startswith(("FRAMEDB_", "AWS_"))}
         env["PATH"] = os.pathsep.join([str(home), str(Path(sys.executable).parent), env["PATH"]])
         env |= {"FRAMEDB_ADDR": agent.addr, "HOME": str(home), "TZ": "UTC", "LC_ALL": "C.UTF-8"}
-        env["PYTHONPATH"] = os.pathsep.join([env["PYTHONPATH"], write_entry_points(home)])
+        if "PYTHONPATH" in env:  # otherwise the package is installed, with its own entry points
+            env["PYTHONPATH"] = os.pathsep.join([env["PYTHONPATH"], write_entry_points(home)])
         env["AWS_EC2_METADATA_DISABLED"] = "true"
         env["XDG_DATA_HOME"] = str(home / "data")  # short, so that no directory for sockets stays in /tmp
         stack.callback(subprocess.run, [program(), "agent", "stop"], env=env, capture_output=True, check=True)
