@@ -33,7 +33,8 @@ type item struct {
 	generation  uint64
 	binding     binding
 	acrossNodes bool // a cluster across nodes
-	// isAtHome says that a bucket has been ready on its node since its last adoption, so no former owner still acts.
+	// isAtHome says that no former owner of a bucket still acts. The bucket has been ready on its node since its
+	// last adoption, or the former owner has stopped its database for a move.
 	isAtHome bool
 }
 
@@ -66,7 +67,8 @@ func (b bindings) persistent(p *wire.PersistentInstance) item {
 	}
 	if p.Bodies != nil {
 		i.node = p.Bodies.Node
-		i.isAtHome = i.owner == i.node && p.Status.Adoption == "" && !i.removing()
+		isHandedOver := p.Move != nil && p.Move.Stage == wire.MoveChecking
+		i.isAtHome = i.owner == i.node && (p.Status.Adoption == "" || isHandedOver) && !i.removing()
 	}
 	if i.node != "" || p.InAgentPod() || (b.storage && p.External == nil && !p.HasCopies()) {
 		i.binding = pinned

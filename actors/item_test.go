@@ -61,3 +61,14 @@ func TestBucketWaitsForAFormerOwnerOnlyUntilItsAdoptionHasEnded(t *testing.T) {
 		}
 	}
 }
+
+func TestBucketWaitsForNoFormerOwnerAfterAMove(t *testing.T) {
+	row := &wire.PersistentInstance{ID: "corpus", Move: &wire.BucketMove{From: "n1", To: "n2", Stage: wire.MoveChecking}}
+	row.Bodies = &wire.Bodies{Node: "n2"}
+	row.Status = wire.StorageStatus{Phase: wire.PhaseCreating, Adoption: wire.AdoptionAsIs, Owner: "n2", OwnerEpoch: 2}
+
+	i := bindings{}.persistent(row)
+	if begin := (&node{a: &Actors{}}).mayStart(&i); !begin.IsZero() {
+		t.Errorf("got a wait until %v, want none", begin)
+	}
+}
