@@ -75,9 +75,10 @@ make_wheels() {
 }
 
 # The packages that the images and the .deb ask for, of this version and of the release before it.
+wanted=(ca-certificates ffmpeg redis-server redis-sentinel mariadb-server-core galera-4 passwd)
+
 make_debs() {
   local dir=$1 apt=$1/apt file
-  local wanted=(ca-certificates ffmpeg redis-server redis-sentinel mariadb-server-core passwd)
 
   # apt believes that nothing is installed, so it downloads all dependencies.
   mkdir -p "$dir/partial" "$apt/lists/partial" "$apt/none"
@@ -105,10 +106,12 @@ CONFIG
     mv "$file" "${file//%3a/-}"
   done
   (cd "$dir" && dpkg-scanpackages . >Packages)
+  echo "${wanted[*]}" >"$dir/wanted"
 }
 
 [ $# -gt 0 ] || set -- host server debian golang compiled python wheels debs
 mkdir -p "$cache"
+grep -qsxF "${wanted[*]}" "$cache/debs/wanted" || rm -rf --one-file-system "$cache/debs"
 for part; do
   [ ! -e "$cache/$part" ] || continue
 
