@@ -300,8 +300,10 @@ func TestPoolKeepsFewConnectionsAndNoneForLong(t *testing.T) {
 func TestPoolPausesAfterARefusalOrATimeout(t *testing.T) {
 	a := newFakeAgent(t)
 	a.isOld.Store(true)
-	if a.Begin(t.Context(), "old") != nil || a.Begin(t.Context(), "old") != nil || len(a.requests) != 1 {
-		t.Errorf("got %d upgrades, want one that fails", len(a.requests))
+	for range 2 {
+		if a.Begin(t.Context(), "old") != nil || len(a.requests) != 1 {
+			t.Errorf("got %d upgrades, want one that fails", len(a.requests))
+		}
 	}
 
 	a.isOld.Store(false)
