@@ -33,7 +33,7 @@ func TestSetFollowsItsCameraAndOutlastsANode(t *testing.T) {
 	second.AwaitOutput("recording list gate", 0, "video archive-n3", "video archive-n2")
 
 	// The drain waits for the camera's last segment.
-	reader.Framedb("node drain n3", 0, "is drained, except for its data", "archive-n3 its data is only on the node", "bucket adopt archive-n3")
+	reader.Framedb("node drain n3", 0, "is drained, except for its data", "archive-n3 its data is only on the node", "bucket move archive-n3 --to NEW --single")
 	first.PowerOff()
 	polltest.Eventually(t, func() error {
 		found, err := reader.Client().Recording(t.Context(), "gate", wire.Period{From: began}, false)
