@@ -263,12 +263,12 @@ func TestPersistentInstanceIsCreatedScaledAndRemoved(t *testing.T) {
 		inStorage(t, "wait", "--for=jsonpath={.status.phase}=Bound", "persistentvolumeclaim/data-disk-tikv", "--timeout=60s")
 		mustAPI(t, "PATCH", "/v1/storage/"+id+"?wait=1s", `{"replicas": {"tikv": 3}, "storage_size": "30Gi"}`)
 		waitForPhase(t, id, "degraded", "must support resize; allow that, or set the size back to 20Gi")
-		framedb(t, "storage", "update", id, "--size", "20Gi", "--wait", "0s")
+		beginChange(t, "storage", "update", id, "--size", "20Gi")
 		waitForPhase(t, id, "degraded", "TiDB Operator has not looked at its TiKVGroup yet")
 
 		// MariaDB cannot report full TiKV volumes, so the test takes the command of that finding.
 		full := wire.PersistentInstance{ID: id, StorageSpec: wire.StorageSpec{StorageSize: "20Gi"}}
-		framedb(t, append(remedytest.Args(t, findings.DoubleVolumes(&full), "framedb storage"), "--wait", "0s")...)
+		beginChange(t, remedytest.Args(t, findings.DoubleVolumes(&full), "framedb storage")...)
 		waitForPhase(t, id, "degraded", "volumes cannot grow to 40Gi")
 		must(t, "patch", "storageclass", "fixed", "-p", `{"allowVolumeExpansion": true}`)
 		waitForPhase(t, id, "degraded", "have not grown to 40Gi")
@@ -336,4 +336,14 @@ func TestPersistentInstanceIsCreatedScaledAndRemoved(t *testing.T) {
 			t.Errorf("what was theirs is gone: %v", names)
 		}
 	})
+}
+
+// beginChange runs a command whose work waits for the operator, which only the test plays.
+func beginChange(t *testing.T, args ...string) {
+	t.Helper()
+	cmd := framedbCommand(append(args, "--wait", "0s")...)
+	out, _ := cmd.CombinedOutput()
+	if code := cmd.ProcessState.ExitCode(); code != 5 || !strings.Contains(string(out), "the work continues") {
+		t.Fatalf("framedb %s: got the exit code %d, want 5 for work that continues:\n%s", strings.Join(args, " "), code, out)
+	}
 }
