@@ -25,19 +25,6 @@ func readDirectly(f *os.File) io.ReadCloser {
 	return r
 }
 
-// readCached reads those of a file's next bytes that the page cache has. It returns 0 if it would have to wait,
-// and after any error, which an ordinary read then meets.
-func readCached(r io.Reader, p []byte) int {
-	file, isFile := r.(*os.File)
-	if !isFile {
-		return 0
-	}
-
-	const atPosition = -1
-	n, _ := unix.Preadv2(int(file.Fd()), [][]byte{p}, atPosition, unix.RWF_NOWAIT)
-	return max(n, 0)
-}
-
 type directReader struct {
 	file   *os.File
 	buffer []byte // mapped; nil after Close

@@ -9,6 +9,3 @@ import (
 
 // readDirectly reads through the page cache.
 func readDirectly(f *os.File) io.ReadCloser { return f }
-
-// readCached leaves all bytes to an ordinary read.
-func readCached(io.Reader, []byte) int { return 0 }

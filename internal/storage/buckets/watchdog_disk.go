@@ -3,11 +3,13 @@ package buckets
 import (
 	"context"
 	"io"
+	"os"
 	"sync/atomic"
 	"time"
 
 	"github.com/framedb/framedb/internal/buffers"
 	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/storage/localfile"
 )
 
 // diskLimit is how long a member's read waits for its own disk. A false alarm costs only a read over the network.
@@ -111,4 +113,15 @@ func (b *ownBody) Close() error {
 		return nil
 	}
 	return b.body.Close()
+}
+
+// readCached reads those of a body's next bytes that need no call to the disk.
+func readCached(body io.Reader, p []byte) int {
+	file, isFile := body.(*os.File)
+	if !isFile {
+		return 0
+	}
+
+	const atPosition = -1
+	return localfile.ReadCached(file, p, atPosition)
 }

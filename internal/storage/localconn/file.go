@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"io"
+	"os"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/localfile"
 )
 
 // maxDiskRead is how many bytes of a file share a time limit.
@@ -22,7 +24,10 @@ var ErrAbandoned = errors.New("the read of the object's file was abandoned")
 // Errors: ErrAbandoned, and those of the file.
 func (p *Pool) ReadFile(ctx context.Context, id wire.FrameDBID, file io.ReaderAt, buffer []byte, offset int64) error {
 	for len(buffer) > 0 {
-		n := readCached(file, buffer, offset)
+		n := 0
+		if onDisk, isFile := file.(*os.File); isFile {
+			n = localfile.ReadCached(onDisk, buffer, offset)
+		}
 		if n == 0 {
 			n = min(len(buffer), maxDiskRead)
 			if err := p.readDisk(ctx, id, file, buffer[:n], offset); err != nil {

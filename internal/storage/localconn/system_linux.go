@@ -2,9 +2,7 @@ package localconn
 
 import (
 	"errors"
-	"io"
 	"net"
-	"os"
 
 	"golang.org/x/sys/unix"
 )
@@ -36,18 +34,6 @@ func hasHungUp(socket *net.UnixConn) (hungUp bool) {
 		}
 	})
 	return hungUp
-}
-
-// readCached reads those bytes from offset on that the page cache has. It returns 0 if it would have to wait,
-// and after any error, which an ordinary read then meets.
-func readCached(r io.ReaderAt, p []byte, offset int64) int {
-	file, isFile := r.(*os.File)
-	if !isFile {
-		return 0
-	}
-
-	n, _ := unix.Preadv2(int(file.Fd()), [][]byte{p}, offset, unix.RWF_NOWAIT)
-	return max(n, 0)
 }
 
 func control(socket *net.UnixConn, f func(fd int)) {

@@ -2,10 +2,7 @@
 
 package localconn
 
-import (
-	"io"
-	"net"
-)
+import "net"
 
 // IsSupported is true on the systems that have local connections. Others use HTTP.
 const IsSupported = false
@@ -14,5 +11,3 @@ func isTooManyReferences(error) bool { return false }
 func isReset(error) bool             { return false }
 func unreadByPeer(*net.UnixConn) int { return 0 }
 func hasHungUp(*net.UnixConn) bool   { return false }
-
-func readCached(io.ReaderAt, []byte, int64) int { return 0 }
