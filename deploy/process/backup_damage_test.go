@@ -84,6 +84,7 @@ func (fx *fixture) followRemedy(s wire.ClusterSpec, program string) {
 	}
 
 	fx.eventually(func() error { return fx.Apply(fx.ctx, "alpha", s) })
+	fx.apply("alpha", s)
 }
 
 func cutEnd(data []byte) []byte { return data[:len(data)-10] }
@@ -127,14 +128,11 @@ func TestDamagedCommandsAreCutByTheirRemedy(t *testing.T) {
 	fx.awaitReply(fx.observe("alpha")[0].Redis, "content", "GET", "last")
 }
 
-func TestDamageThatRedisFindsAfterItHasAnsweredHasARemedy(t *testing.T) {
-	fx := newFixture(t)
-	s := specWithoutFailover(1)
-	s.Backup = true
+// stopWithSlowBackup is like stopWithBackup. After its next start, Redis answers while it loads the files.
+func (fx *fixture) stopWithSlowBackup(s wire.ClusterSpec) {
 	fx.stopWithBackup(s, func(master deploy.Process) {
 		fx.do(master, "EVAL", "for i = 1, 200 do redis.call('SET', i, string.rep(i, 5) .. redis.sha1hex(i) .. redis.sha1hex(-i)) end return 'OK'", 0)
 	})
-	fx.damage("appendonlydir/*.base.rdb", cutEnd)
 
 	// These options make a small file load like a large one.
 	slow := filepath.Join(filepath.Dir(fx.cfg.Dir), "redis-server")
@@ -145,9 +143,28 @@ exec redis-server "$@"
 	fx.must(os.WriteFile(slow, []byte(script), 0o700))
 	fx.cfg.RedisServer = slow
 	fx.open()
+}
+
+func TestDamageThatRedisFindsAfterItHasAnsweredHasARemedy(t *testing.T) {
+	fx := newFixture(t)
+	s := specWithoutFailover(1)
+	s.Backup = true
+	fx.stopWithSlowBackup(s)
+	fx.damage("appendonlydir/*.base.rdb", cutEnd)
 
 	fx.followRemedy(s, "mv")
 	fx.synced("alpha", 1)
+}
+
+func TestReplicaStartsOnceItsMasterHasLoaded(t *testing.T) {
+	fx := newFixture(t)
+	s := specWithoutFailover(2)
+	s.Backup = true
+	fx.stopWithSlowBackup(s)
+
+	fx.apply("alpha", s)
+	fx.synced("alpha", 2)
+	fx.awaitReply(fx.observe("alpha")[1].Redis, "content", "GET", "last")
 }
 
 func TestDamagedSnapshotHasARemedy(t *testing.T) {

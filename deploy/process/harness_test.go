@@ -145,11 +145,18 @@ func spec(replicas int) wire.ClusterSpec {
 	return s
 }
 
+// apply repeats Apply, as the agent does, while members wait for one that is loading its backup.
+// On busy cores, even the smallest backup may take that long.
 func (fx *fixture) apply(name wire.ClusterName, s wire.ClusterSpec) {
 	fx.t.Helper()
-	if err := fx.Apply(fx.ctx, name, s); err != nil {
-		fx.t.Fatalf("apply %s: %v", name, err)
-	}
+	waitsForLoading := func(m deploy.Member) bool { return strings.Contains(m.Redis.Reason, "is loading its data") }
+
+	polltest.Until(fx.t, "the backup is loaded", polltest.Holds(func() bool {
+		if err := fx.Apply(fx.ctx, name, s); err != nil {
+			fx.t.Fatalf("apply %s: %v", name, err)
+		}
+		return !s.Backup || !slices.ContainsFunc(fx.observe(name), waitsForLoading)
+	}))
 }
 
 func (fx *fixture) observe(name wire.ClusterName) []deploy.Member {
