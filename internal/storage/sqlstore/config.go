@@ -58,6 +58,7 @@ const (
 	idleTimeout      = 5 * time.Second  // well below the pause between the uploads of a recording
 	connLifetime     = 10 * time.Minute // limits how long a connection stays with a former primary
 	lockWait         = "5"              // seconds
+	silenceLimit     = "10"             // seconds; above idleTimeout, so that the pool closes an idle connection first
 	defaultPoolSize  = 8
 	defaultWaitLimit = 15 * time.Second
 )
@@ -65,14 +66,22 @@ const (
 // Connector reads a DSN of github.com/go-sql-driver/mysql, which must name the
 // database, and sets what this package relies on: strict mode, UTC, utf8mb4
 // compared by bytes, matched instead of changed rows, Galera's wsrep_sync_wait,
-// and timeouts where the DSN has none.
+// a limit on a session's silence, and timeouts where the DSN has none.
 //
 // Errors: ErrInvalidArgument. The message omits the DSN, which contains a password.
-func Connector(dsn string) (driver.Connector, error) { return parseConnector(dsn, sendsBytes) }
+func Connector(dsn string) (driver.Connector, error) { return parseConnector(dsn, ownSettings) }
 
 // TextConnector is like Connector, for sessions that may also run a program's own SQL. Their
-// parameters stay text, which makes large puts into MariaDB slower.
+// parameters stay text, which makes large puts into MariaDB slower, and they may stay silent for as
+// long as the server allows.
 func TextConnector(dsn string) (driver.Connector, error) { return parseConnector(dsn, "") }
+
+// ownSettings are those of sessions that run only this package's SQL.
+const ownSettings = endsWhenSilent + sendsBytes
+
+// endsWhenSilent continues a SET statement. A client that freezes or loses power in a transaction
+// would keep its locks for hours, and stop the puts of all others.
+const endsWhenSilent = ", wait_timeout = " + silenceLimit
 
 // sendsBytes continues a SET statement. The driver declares each parameter as text, and MariaDB would
 // decode each byte of an object as UTF-8. A key still compares by its column's collation.

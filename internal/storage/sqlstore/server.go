@@ -43,7 +43,7 @@ func (s Server) complete(cfg Config) (Config, error) {
 		return cfg, nil
 	}
 
-	connector, err := connectorOf(cfg.Route.Lead(s.config()), sendsBytes)
+	connector, err := connectorOf(cfg.Route.Lead(s.config()), ownSettings)
 	if err != nil {
 		return cfg, err
 	}
