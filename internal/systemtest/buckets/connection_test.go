@@ -37,16 +37,16 @@ type owner struct {
 	rounds atomic.Int64 // that have succeeded
 }
 
-// work returns the first wrong answer. An error that leaves the outcome open is not wrong.
+// work returns the first wrong answer. An error that leaves the outcome open is not wrong. Such a put
+// may still wait for a lock at another agent, and take effect once, after a later one.
 func (o *owner) work(ctx context.Context, stop *atomic.Bool) error {
-	possible := map[uint64]bool{}
+	open := map[uint64]bool{}
 	for n := uint64(0); !stop.Load(); n++ {
 		_, err := o.store.Put(ctx, o.key, bytes.NewReader(versionOf(o.key, n)), objects.PutOptions{})
 		switch {
 		case err == nil:
-			possible = map[uint64]bool{n: true}
 		case errors.Is(err, wire.ErrOutcomeUnknown):
-			possible[n] = true
+			open[n] = true
 			continue
 		case errors.Is(err, wire.ErrUnavailable):
 			continue
@@ -58,9 +58,12 @@ func (o *owner) work(ctx context.Context, stop *atomic.Bool) error {
 		if err != nil {
 			return fmt.Errorf("get %d of %s: %w", n, o.key, err)
 		}
-		if got := binary.BigEndian.Uint64(data); !possible[got] || !bytes.Equal(data, versionOf(o.key, got)) {
-			return fmt.Errorf("%s: got %d bytes that begin like version %d, want the version %v", o.key, len(data), got, possible)
+
+		got := binary.BigEndian.Uint64(data)
+		if (got != n && !open[got]) || !bytes.Equal(data, versionOf(o.key, got)) {
+			return fmt.Errorf("%s: got %d bytes that begin like version %d, want version %d or one of %v", o.key, len(data), got, n, open)
 		}
+		delete(open, got)
 		o.rounds.Add(1)
 	}
 	return nil
