@@ -2,6 +2,7 @@ package bodies
 
 import (
 	"context"
+	"time"
 
 	"github.com/framedb/framedb/client/objects"
 )
@@ -45,6 +46,8 @@ type Totals struct {
 	Objects, Bytes int64
 	// Correction is what was added to the count of bytes. It may be negative.
 	Correction int64
+	// LastCreated is when the newest key was created. A key with a later time was not counted.
+	LastCreated time.Time
 }
 
 // Position says how far the slow check has come.

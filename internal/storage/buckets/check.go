@@ -19,8 +19,8 @@ const (
 	maxSilent = 2
 )
 
-// Check reads all objects of a bucket, and looks for strays. It is meant for the node that has the
-// bodies. progress is called often, and must not block.
+// Check reads the objects that a bucket has at its start, and looks for strays. It is meant for the node
+// that has the bodies. progress is called often, and must not block.
 //
 // Errors: those of bodies.Catalogs, ErrCorrupt for a damaged database. What else the check finds is in the report.
 func (s *Service) Check(ctx context.Context, p *wire.PersistentInstance, progress func(wire.BackupProgress)) (report wire.BucketCheck, err error) {
@@ -64,7 +64,15 @@ func Check(ctx context.Context, catalog bodies.Checker, dir *Dir, progress func(
 	c := &check{show: progress, report: wire.BucketCheck{Correction: totals.Correction}}
 	c.catalog = Recording(catalog, dir, c.countRecord)
 	c.progress.TotalObjects, c.progress.TotalBytes = totals.Objects, totals.Bytes
-	if err := eachEntry(ctx, catalog, func(entry bodies.Entry) error { return c.read(ctx, entry) }); err != nil {
+
+	err = eachEntry(ctx, catalog, func(entry bodies.Entry) error {
+		// Writers can add keys faster than a check reads them.
+		if entry.Created.After(totals.LastCreated) {
+			return nil
+		}
+		return c.read(ctx, entry)
+	})
+	if err != nil {
 		return c.report, err
 	}
 

@@ -51,6 +51,7 @@ func TestDamageIsMarkedAndChecked(t *testing.T) {
 		"the unseen is not marked": testUnseenIsNotMarked, "a silent store": testSilentStore, "all kinds": testCheckNamesAllKinds,
 		"strays": testStrays, "recount": testRecount, "pace": testSlowPace, "slow check and faults": testSlowFaults,
 		"a changed row expires": testChangedRowExpires, "a replaced object counts": testCheckCountsReplacedObject,
+		"new keys are left out": testCheckLeavesOutNewKeys,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -109,6 +110,26 @@ func testCheckCountsReplacedObject(c checked) {
 
 	if report := c.check(); report.Objects != 1 {
 		c.Errorf("got %+v, want the object that has existed throughout", report)
+	}
+}
+
+// A writer adds a key for each one that the check reads, so a check that followed them would never end.
+func testCheckLeavesOutNewKeys(c checked) {
+	c.put(bodySize, "key-000")
+	first, err := c.Stat(c.Context(), "key-000")
+	c.must(err)
+
+	added := 0
+	c.beforeOpen(func(bodies.Section) error {
+		if added++; added < 10 {
+			polltest.Until(c.T, "a later millisecond", polltest.Holds(func() bool { return time.Since(first.Created) > time.Millisecond }))
+			c.put(bodySize, objects.Key(fmt.Sprintf("key-%03d", added)))
+		}
+		return nil
+	})
+
+	if report := c.check(); report.Objects != 1 {
+		c.Errorf("got %+v, want only the object that was there at the start", report)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/internal/storage/bodies"
@@ -179,6 +180,10 @@ func (b *Backend) addUp(ctx context.Context, snapshot querier) (totals bodies.To
 			totals.Objects++
 			totals.Bytes += m.size
 			after = m.key
+
+			if created := time.UnixMilli(m.created); created.After(totals.LastCreated) {
+				totals.LastCreated = created
+			}
 		}
 		if len(metas) < tallyPage {
 			break
