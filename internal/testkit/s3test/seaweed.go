@@ -113,11 +113,14 @@ func (s *Seaweed) MakeBucket(name string) {
 	s.t.Helper()
 	s.must(s.Client.MakeBucket(s.t.Context(), name, minio.MakeBucketOptions{}))
 
+	// A new SeaweedFS with several volume servers takes one put, and then holds the next for 15 to 20 s.
 	const key, data = "ready", "ready"
-	s.await("put into the new bucket "+name, func(ctx context.Context) error {
-		_, err := s.Client.PutObject(ctx, name, key, strings.NewReader(data), int64(len(data)), minio.PutObjectOptions{})
-		return err
-	})
+	for range 2 {
+		s.await("put into the new bucket "+name, func(ctx context.Context) error {
+			_, err := s.Client.PutObject(ctx, name, key, strings.NewReader(data), int64(len(data)), minio.PutObjectOptions{})
+			return err
+		})
+	}
 	s.must(s.Client.RemoveObject(s.t.Context(), name, key, minio.RemoveObjectOptions{}))
 }
 
