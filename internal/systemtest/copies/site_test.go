@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -77,9 +78,22 @@ func (s *site) await(what string, passes func(p *wire.PersistentInstance) bool) 
 		return err
 	})
 	if err != nil {
-		s.t.Fatalf("want that %s: %v", what, err)
+		s.t.Fatalf("want that %s: %v\n%s", what, err, s.serverLogs())
 	}
 	return p
+}
+
+// serverLogs returns the end of each member's log. It has the last start of a server that keeps ending.
+func (s *site) serverLogs() string {
+	const shown = 16 << 10
+
+	var logs strings.Builder
+	for _, a := range s.Agents {
+		if text, err := os.ReadFile(filepath.Join(memberDir(a), "mariadbd.log")); err == nil {
+			fmt.Fprintf(&logs, "the end of the log of the member on %s:\n%s\n", a.Name, text[max(0, len(text)-shown):])
+		}
+	}
+	return logs.String()
 }
 
 func (s *site) awaitComplete(n int) wire.PersistentInstance {
