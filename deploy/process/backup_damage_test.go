@@ -84,7 +84,7 @@ func (fx *fixture) followRemedy(s wire.ClusterSpec, program string) {
 	}
 
 	fx.eventually(func() error { return fx.Apply(fx.ctx, "alpha", s) })
-	fx.apply("alpha", s)
+	fx.apply("alpha", s) // starts the members that have waited for the master to load
 }
 
 func cutEnd(data []byte) []byte { return data[:len(data)-10] }

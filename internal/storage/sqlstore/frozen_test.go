@@ -52,6 +52,12 @@ func (c timedConn) Read(p []byte) (int, error) {
 // dsn returns a DSN whose connections have these timeouts.
 func (r *readTimeouts) dsn(t *testing.T, plain string) string {
 	t.Helper()
+	return wrappedDSN(t, plain, func(conn net.Conn) net.Conn { return timedConn{conn, r} })
+}
+
+// wrappedDSN returns a DSN whose connections are the results of wrap.
+func wrappedDSN(t *testing.T, plain string, wrap func(net.Conn) net.Conn) string {
+	t.Helper()
 	cfg, err := mysql.ParseDSN(plain)
 	if err != nil {
 		t.Fatal(err)
@@ -61,7 +67,7 @@ func (r *readTimeouts) dsn(t *testing.T, plain string) string {
 	cfg.Net = strings.ReplaceAll(t.Name(), "/", "-")
 	mysql.RegisterDialContext(cfg.Net, func(ctx context.Context, addr string) (net.Conn, error) {
 		conn, err := new(net.Dialer).DialContext(ctx, network, addr)
-		return timedConn{conn, r}, err
+		return wrap(conn), err
 	})
 	t.Cleanup(func() { mysql.DeregisterDialContext(cfg.Net) })
 

@@ -2,13 +2,10 @@ package sqlstore_test
 
 import (
 	"bytes"
-	"context"
 	"net"
 	"strings"
 	"sync"
 	"testing"
-
-	"github.com/go-sql-driver/mysql"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
@@ -29,23 +26,6 @@ func (c freezingConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// freezingDSN returns a DSN whose connections are freezingConns.
-func freezingDSN(t *testing.T, plain string, freeze func()) string {
-	t.Helper()
-	cfg, err := mysql.ParseDSN(plain)
-	wantSuccess(t, err)
-
-	network := cfg.Net
-	cfg.Net = t.Name()
-	mysql.RegisterDialContext(cfg.Net, func(ctx context.Context, addr string) (net.Conn, error) {
-		conn, err := new(net.Dialer).DialContext(ctx, network, addr)
-		return freezingConn{conn, freeze}, err
-	})
-	t.Cleanup(func() { mysql.DeregisterDialContext(cfg.Net) })
-
-	return cfg.FormatDSN()
-}
-
 func TestPutOutlastsTheLockOfAFrozenClient(t *testing.T) {
 	tiertest.Slow(t)
 	t.Parallel()
@@ -53,10 +33,12 @@ func TestPutOutlastsTheLockOfAFrozenClient(t *testing.T) {
 	healthy := objects.New(open(t, dsn, sqlstore.Config{}))
 
 	isFrozen, thawed := make(chan struct{}), make(chan struct{})
-	frozen := objects.New(open(t, freezingDSN(t, dsn, sync.OnceFunc(func() {
+	freeze := sync.OnceFunc(func() {
 		close(isFrozen)
 		<-thawed
-	})), sqlstore.Config{}))
+	})
+	freezingDSN := wrappedDSN(t, dsn, func(conn net.Conn) net.Conn { return freezingConn{conn, freeze} })
+	frozen := objects.New(open(t, freezingDSN, sqlstore.Config{}))
 
 	ifNew := objects.PutOptions{Condition: objects.Condition{IfAbsent: true}}
 	late := make(chan error, 1)

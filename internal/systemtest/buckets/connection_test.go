@@ -35,16 +35,20 @@ type owner struct {
 	store  *objects.Store
 	key    objects.Key
 	rounds atomic.Int64 // that have succeeded
+	// mayBeLate allows a put of unknown outcome to take effect once, after a later put.
+	mayBeLate bool
 }
 
-// work returns the first wrong answer. An error that leaves the outcome open is not wrong. Such a put
-// may still wait for a lock at another agent, and take effect once, after a later one.
+// work returns the first wrong answer. An error that leaves the outcome open is not wrong.
 func (o *owner) work(ctx context.Context, stop *atomic.Bool) error {
 	open := map[uint64]bool{}
 	for n := uint64(0); !stop.Load(); n++ {
 		_, err := o.store.Put(ctx, o.key, bytes.NewReader(versionOf(o.key, n)), objects.PutOptions{})
 		switch {
 		case err == nil:
+			if !o.mayBeLate {
+				clear(open)
+			}
 		case errors.Is(err, wire.ErrOutcomeUnknown):
 			open[n] = true
 			continue
@@ -70,7 +74,7 @@ func (o *owner) work(ctx context.Context, stop *atomic.Bool) error {
 }
 
 // runOwners lets 16 owners work during each fault, and after it.
-func runOwners(t *testing.T, store *objects.Store, faults ...func()) {
+func runOwners(t *testing.T, store *objects.Store, mayBeLate bool, faults ...func()) {
 	var stop atomic.Bool
 	var work sync.WaitGroup
 	defer work.Wait()
@@ -78,7 +82,7 @@ func runOwners(t *testing.T, store *objects.Store, faults ...func()) {
 
 	owners := make([]*owner, 16)
 	for i := range owners {
-		owners[i] = &owner{store: store, key: objects.Key(fmt.Sprint("owner-", i))}
+		owners[i] = &owner{store: store, key: objects.Key(fmt.Sprint("owner-", i)), mayBeLate: mayBeLate}
 		work.Go(func() {
 			if err := owners[i].work(t.Context(), &stop); err != nil {
 				t.Error(err)
@@ -114,7 +118,7 @@ func TestLocalConnectionSurvivesRestartsAndKills(t *testing.T) {
 		a.Kill()
 		a.StartReady()
 	}
-	runOwners(t, store, restart, kill, kill)
+	runOwners(t, store, false, restart, kill, kill)
 
 	// The client has returned to the connection.
 	polltest.Until(t, "an upgrade", polltest.Holds(func() bool {
@@ -139,8 +143,10 @@ func TestLocalConnectionLeavesAFrozenAgent(t *testing.T) {
 	store, err := api.Objects(t.Context(), "corpus")
 	agenttest.Must(t, err)
 
+	// A put that the frozen agent has forwarded may still wait for a lock at the other agent.
+	const mayBeLate = true
 	defer local.Signal(syscall.SIGCONT)
-	runOwners(t, store, func() { agenttest.Must(t, local.Signal(syscall.SIGSTOP)) })
+	runOwners(t, store, mayBeLate, func() { agenttest.Must(t, local.Signal(syscall.SIGSTOP)) })
 }
 
 func TestLocalConnectionIsOptionalForBothSides(t *testing.T) {

@@ -113,7 +113,7 @@ func (s *Seaweed) MakeBucket(name string) {
 	s.t.Helper()
 	s.must(s.Client.MakeBucket(s.t.Context(), name, minio.MakeBucketOptions{}))
 
-	// A new SeaweedFS with several volume servers takes one put, and then holds the next for 15 to 20 s.
+	// A new SeaweedFS with several volume servers takes one put, and then holds the next for many seconds.
 	const key, data = "ready", "ready"
 	for range 2 {
 		s.await("put into the new bucket "+name, func(ctx context.Context) error {
