@@ -172,13 +172,11 @@ func (d *decider) notePrimary(view Report) {
 func (d *decider) chooseActive(view Report) {
 	worst := gone
 	if active := d.Member(d.Active); active != nil && slices.Contains(view.View, active.Node) {
-		switch report, _ := d.report(active); report.State {
-		case Running:
-			worst = d.unfitness(active)
-		case Stopped, Recovering:
-		default:
-			return // it may take queries, and only its own agent can end that
+		// It may take queries, and only its own agent can end that. If it has stopped, the view is outdated.
+		if report, _ := d.report(active); report.State != Running {
+			return
 		}
+		worst = d.unfitness(active)
 	}
 
 	var next *Member
@@ -287,6 +285,8 @@ func (d *decider) joinOne() {
 			return
 		case slices.Contains(d.Writers, m.Node):
 			// A full copy would replace the only disk that has its last writes.
+		case !m.Away:
+			// If it has stopped, the view is outdated, and the others may have stopped too.
 		case report.State == Stopped && !d.Resting[m.Node] && !d.lacksRoom(m) && next == nil:
 			next = m
 		}

@@ -32,16 +32,27 @@ func stoppedAt(ticket wire.NodeName, era uint64, seqno int64) Report {
 	return Report{Order: 1, State: Stopped, Ticket: string(ticket), UUID: "history", Position: Position{era, seqno}}
 }
 
+// stop ends a member of a whole instance, and lets the others see that.
+func stop(facts Facts, stopped wire.NodeName) {
+	for node, report := range facts.Reports {
+		report.View = slices.DeleteFunc(slices.Clone(threeNodes), func(other wire.NodeName) bool { return other == stopped })
+		facts.Reports[node] = report
+	}
+	facts.Reports[stopped] = stoppedAt(stopped, 2, 5)
+}
+
 // memberStates returns each kind of report. The zero one stands for a silent agent.
 func memberStates(node wire.NodeName) []Report {
 	running := Report{Order: 1, State: Running, Ticket: string(node), UUID: "history", Position: Position{Era: 2}}
 	primary := running
 	primary.Primary, primary.Synced, primary.View = true, true, threeNodes
+	alone := primary
+	alone.View, alone.ViewID = []wire.NodeName{node}, 2
 
 	return []Report{
 		{}, {Order: 1, State: Failed}, {Order: 1, State: Stopped}, {Order: 1, State: Recovering}, {Order: 1, State: Starting},
 		stoppedAt(node, 2, 4), stoppedAt(node, 2, 5), stoppedAt(node, 2, 6), stoppedAt(node, 1, 7), stoppedAt("withdrawn", 2, 7),
-		running, primary,
+		running, primary, alone,
 	}
 }
 
@@ -309,5 +320,35 @@ func TestFloorFollowsTheFlushedPositionOfTheActiveMember(t *testing.T) {
 		if record = Decide(record, facts).Record; record.Floor != c.want {
 			t.Errorf("got the floor %d after %d, want %d", record.Floor, c.flushed, c.want)
 		}
+	}
+}
+
+// After a power cut, the agents replace their last reports one by one. Until then, those describe a primary with all three.
+func TestDecideDoesNotActOnReportsFromBeforeAPowerCut(t *testing.T) {
+	for _, first := range threeNodes {
+		for _, report := range []Report{{Order: 1, State: Recovering}, stoppedAt(first, 2, 5)} {
+			record, facts := whole()
+			facts.Reports[first] = report
+
+			next := Decide(record, facts).Record
+			if next.Orders != record.Orders || !slices.Equal(next.Writers, record.Writers) {
+				t.Errorf("%s is %s: got the members %+v and the writers %v, want no change", first, report.State, next.Members, next.Writers)
+			}
+		}
+	}
+}
+
+func TestDecideActsOnceTheOthersHaveSeenAMemberLeave(t *testing.T) {
+	without := func(stopped wire.NodeName) Record {
+		record, facts := whole()
+		stop(facts, stopped)
+		return Decide(record, facts).Record
+	}
+
+	if got := without("a").Active; got != "b" {
+		t.Errorf("without the active member: got %s as active, want b", got)
+	}
+	if got := without("c").Members[2].Order.Action; got != Join {
+		t.Errorf("without a standby: got the order %s for it, want %s", got, Join)
 	}
 }

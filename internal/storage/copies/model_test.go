@@ -243,8 +243,8 @@ func TestModelNeedsEachRule(t *testing.T) {
 		"without noticing a recovery": {withoutRecoveries, "loss:"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			// The odd seeds break no disk.
-			for seed := uint64(1); seed < 600; seed += 2 {
+			// The odd seeds break no disk. About one in 140 of them forks without tickets.
+			for seed := uint64(1); seed < 2000; seed += 2 {
 				if err := runModel(seed, c.flaw); err != nil && strings.Contains(err.Error(), c.want) {
 					t.Log(strings.SplitN(err.Error(), "\n", 2)[0])
 					return

@@ -75,7 +75,7 @@ func TestCopyGoesOnlyWhereTheDatabaseFits(t *testing.T) {
 	}
 
 	// A member that has its data needs no room. One that needs a full copy goes elsewhere, or waits.
-	facts.Reports["c"] = stoppedAt("c", 2, 5)
+	stop(facts, "c")
 	if got := Decide(record, facts).Record.Members[2]; got.Node != "c" || got.Order.Action != Join {
 		t.Errorf("with a ticket: got %+v, want that c joins", got)
 	}
