@@ -60,6 +60,8 @@ type server struct {
 	responds func(context.Context) bool
 	// portable says that dir may be a copy, with the pid file of the original.
 	portable bool
+	// otherPorts are those of Galera that this start needs. Galera would end without naming a taken one.
+	otherPorts []int
 }
 
 func (s server) conf() string    { return s.file(".conf") }
@@ -111,16 +113,20 @@ func (d *Driver) find(s server) (id identity, running bool, reason string, err e
 
 // start starts a stopped server and waits until it answers.
 func (d *Driver) start(ctx context.Context, s server, conf []byte) error {
-	free, err := portIsFree(ctx, s.Endpoint)
-	if err != nil {
-		return err
-	}
-	if !free {
-		if found, err := d.adoptOrphan(s, identity{}); err != nil || found {
+	for _, port := range append([]int{s.Port}, s.otherPorts...) {
+		e := wire.Endpoint{Host: s.Host, Port: port}
+		free, err := portIsFree(ctx, e)
+		if err != nil {
 			return err
 		}
-		return portTaken(s.Endpoint)
+		if !free {
+			if found, err := d.adoptOrphan(s, identity{}); err != nil || found {
+				return err
+			}
+			return portTaken(e)
+		}
 	}
+
 	if err := makeDir(d.cfg.SocketDir, 0o755); err != nil {
 		return err // the directory was deleted after New and cannot be recreated
 	}

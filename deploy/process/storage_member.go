@@ -12,6 +12,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/galera"
+	"github.com/framedb/framedb/internal/storage/startfault"
 )
 
 // The members of instances with three copies lie below StorageDir:
@@ -184,15 +185,33 @@ func (h memberHost) Observe(ctx context.Context, f galera.Folder) (seen galera.S
 		}
 
 		srv := m.server()
+		known := m.lock.reasons[srv.conf()]
 		if _, seen.Running, err = h.d.checkServer(m.lock, srv); err != nil {
 			return err
 		}
-		if ended := m.lock.reasons[srv.conf()]; ended != "" && !seen.Running {
-			seen.Reason = fmt.Sprintf("its server has ended (%s), see %s", ended, srv.log())
+		if ended := m.lock.reasons[srv.conf()]; ended != known {
+			m.lock.reasons[srv.conf()] = describeEnd(srv, ended)
+		}
+
+		if !seen.Running {
+			seen.Reason = m.lock.reasons[srv.conf()]
 		}
 		return nil
 	})
 	return seen, err
+}
+
+// startFailed is how MariaDB ends if it cannot start.
+const startFailed = "exited with status 1"
+
+// describeEnd quotes the log only for a failed start. A server that has run may have logged users' data.
+func describeEnd(srv server, ended string) string {
+	if ended != startFailed {
+		return fmt.Sprintf("its server has ended (%s), see %s", ended, srv.log())
+	}
+
+	cause, cure := srv.loggedCause()
+	return startfault.WithCure(fmt.Errorf("its server could not start: %s", cause), cure).Error()
 }
 
 func (h memberHost) Create(ctx context.Context, f galera.Folder) error {
@@ -270,6 +289,11 @@ func (h memberHost) Start(ctx context.Context, f galera.Folder, spec wire.Storag
 		srv := m.server()
 		srv.program = db.program()
 		srv.responds = func(context.Context) bool { return true } // a full copy may come first
+		srv.otherPorts = []int{m.ports.Group}
+		if len(options.Peers) > 0 {
+			srv.otherPorts = append(srv.otherPorts, m.ports.Incremental, m.ports.Transfer)
+		}
+
 		clear(m.lock.reasons)
 		return h.d.start(ctx, srv, conf)
 	})
