@@ -352,3 +352,99 @@ func TestDecideActsOnceTheOthersHaveSeenAMemberLeave(t *testing.T) {
 		t.Errorf("without a standby: got the order %s for it, want %s", got, Join)
 	}
 }
+
+// changeReport changes what one member says.
+func changeReport(facts Facts, node wire.NodeName, change func(*Report)) {
+	report := facts.Reports[node]
+	change(&report)
+	facts.Reports[node] = report
+}
+
+func TestActiveMemberInTheViewLeavesADrainingNodeOnlyWhileItRuns(t *testing.T) {
+	for state, want := range map[State]wire.NodeName{Running: "b", Recovering: "a", Stopped: "a", "": "a"} {
+		record, facts := whole()
+		facts.Draining, facts.Alive["a"] = map[wire.NodeName]bool{"a": true}, state != ""
+		changeReport(facts, "a", func(r *Report) { r.State = state })
+
+		if got := Decide(record, facts).Record.Active; got != want {
+			t.Errorf("while a is %q: got %s as active, want %s", state, got, want)
+		}
+	}
+}
+
+func TestSwitchChoosesACompleteMemberAndListsItOnceAsAWriter(t *testing.T) {
+	record, facts := whole()
+	record.Writers = []wire.NodeName{"c", "a"}
+	stop(facts, "a")
+	changeReport(facts, "b", func(r *Report) { r.Synced = false })
+
+	if got := Decide(record, facts).Record; got.Active != "c" || !slices.Equal(got.Writers, record.Writers) {
+		t.Errorf("got %s as active and the writers %v, want c and %v", got.Active, got.Writers, record.Writers)
+	}
+}
+
+func TestJoinWaitsForItsRestADonorAndALiveJoiner(t *testing.T) {
+	unsynced := func(r *Report) { r.Synced = false }
+
+	for name, c := range map[string]struct {
+		change func(*Record, *Facts)
+		want   Action
+	}{
+		"it rests": {func(_ *Record, f *Facts) { f.Resting = map[wire.NodeName]bool{"c": true} }, Keep},
+		"no member is complete": {func(_ *Record, f *Facts) {
+			changeReport(*f, "a", unsynced)
+			changeReport(*f, "b", unsynced)
+		}, Keep},
+		"a joiner catches up": {func(r *Record, f *Facts) {
+			r.Members[1].Order.Action = Join
+			changeReport(*f, "b", unsynced)
+		}, Keep},
+		"a joiner has died": {func(r *Record, f *Facts) { r.Members[1].Order.Action, f.Alive["b"] = Join, false }, Join},
+	} {
+		record, facts := whole()
+		stop(facts, "c")
+		c.change(&record, &facts)
+
+		if got := Decide(record, facts).Record.Members[2].Order.Action; got != c.want {
+			t.Errorf("%s: got the order %s for c, want %s", name, got, c.want)
+		}
+	}
+}
+
+func TestOlderViewStaysOutdatedAfterTheNewerOneIsGone(t *testing.T) {
+	// c hangs, and its last report stays.
+	record, facts := whole()
+	changeReport(facts, "a", func(r *Report) { r.View, r.ViewID = threeNodes[:2], 2 })
+	record = Decide(record, facts).Record
+
+	facts.Reports["a"], facts.Reports["b"] = stoppedAt("a", 2, 6), stoppedAt("b", 2, 5)
+	if Decide(record, facts).HasPrimary {
+		t.Error("got a primary from the old report of c, want none")
+	}
+}
+
+func TestSoloEndsWhenASecondMemberBecomesComplete(t *testing.T) {
+	for _, isSynced := range []bool{false, true} {
+		record, facts := whole()
+		record.Solo, record.Members[1].Order.Action, record.Members[1].WasComplete = true, Join, false
+		stop(facts, "c")
+		changeReport(facts, "b", func(r *Report) { r.Synced = isSynced })
+
+		got := Decide(record, facts).Record
+		if got.Solo == isSynced || got.Members[1].WasComplete != isSynced {
+			t.Errorf("got Solo %v and WasComplete %v, want %v and %v", got.Solo, got.Members[1].WasComplete, !isSynced, isSynced)
+		}
+	}
+}
+
+func TestTakeoverCountsOnlyInThePrimaryComponent(t *testing.T) {
+	for isPrimary, want := range map[bool][]wire.NodeName{true: {"a"}, false: {"b", "a"}} {
+		record, facts := whole()
+		record.Writers = []wire.NodeName{"b", "a"}
+		changeReport(facts, "a", func(r *Report) { r.Primary, r.TakenOver = isPrimary, record.Term })
+
+		if got := Decide(record, facts).Record.Writers; !slices.Equal(got, want) {
+			t.Errorf("with Primary %v: got the writers %v, want %v", isPrimary, got, want)
+		}
+	}
+}
