@@ -4,10 +4,13 @@ package archtest
 
 import (
 	"fmt"
+	"os"
+	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 )
 
 // exportReasons says why a function, method or type outside client/ must be exported, by its name in
@@ -41,7 +44,7 @@ func checkNewExports(lines, listed []string, reasons map[string]string, allowed 
 	for _, line := range lines {
 		name, _, _ := strings.Cut(line, " ")
 		isClient := strings.HasPrefix(name, "client.") || strings.HasPrefix(name, "client/")
-		if isClient || !functionOrType.MatchString(line) || reasons[name] != "" {
+		if isClient || !functionOrType.MatchString(line) || strings.TrimSpace(reasons[name]) != "" {
 			continue
 		}
 
@@ -51,8 +54,11 @@ func checkNewExports(lines, listed []string, reasons map[string]string, allowed 
 		}
 	}
 
-	if count == allowed && len(unlisted) == 0 {
+	switch {
+	case len(unlisted) == 0 && count == allowed:
 		return nil
+	case len(unlisted) == 0 && count < allowed:
+		return fmt.Errorf("fewer symbols lack a reason now: lower exportsWithoutReason to %d", count)
 	}
 
 	return fmt.Errorf("got %d exported functions and types outside client/ without a reason, want %d; new or changed: %v. "+
@@ -61,7 +67,7 @@ func checkNewExports(lines, listed []string, reasons map[string]string, allowed 
 
 func TestNewExportsOutsideTheClientNeedAReason(t *testing.T) {
 	const released = "actors.New func() *Actors"
-	reasons := map[string]string{"deploy.Needed": "programs implement it", "deploy.Blank": ""}
+	reasons := map[string]string{"deploy.Needed": "programs implement it", "deploy.Blank": " "}
 
 	for line, isRefused := range map[string]bool{
 		"actors.Start func()":                      true,
@@ -69,6 +75,7 @@ func TestNewExportsOutsideTheClientNeedAReason(t *testing.T) {
 		"deploy.Copy type struct":                  true,
 		"deploy.Driver.Stop requires func()":       true,
 		"deploy.Blank type int":                    true,
+		"deploy/client/kube.New func()":            true,
 		"clients.New func()":                       true,
 		"deploy.Needed type struct":                false,
 		"deploy.Process.Absent field bool":         false,
@@ -87,5 +94,48 @@ func TestNewExportsOutsideTheClientNeedAReason(t *testing.T) {
 
 	if checkNewExports([]string{"actors.Start func()"}, []string{released}, nil, 1) == nil {
 		t.Error("got no error for a symbol that replaces a released one, want one")
+	}
+}
+
+// Otherwise a later symbol could take the place of a removed one.
+func TestExportAllowanceFallsWithEachRemovedSymbol(t *testing.T) {
+	err := checkNewExports(nil, []string{"actors.New func() *Actors"}, nil, 1)
+	if err == nil || !strings.Contains(err.Error(), "lower exportsWithoutReason to 0") {
+		t.Errorf("got %v, want the advice to lower the allowance", err)
+	}
+}
+
+// Otherwise a reason would approve a later symbol of the same name.
+func TestExportReasonsNameListedSymbols(t *testing.T) {
+	listed, err := os.ReadFile("testdata/exported.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for name := range exportReasons {
+		if !strings.Contains("\n"+string(listed), "\n"+name+" ") {
+			t.Errorf("got a reason for %s, which exported.txt lacks: remove the reason, or list the symbol with -update", name)
+		}
+	}
+}
+
+func TestExportListRefusesANewFunctionDespiteUpdate(t *testing.T) {
+	root := t.TempDir()
+	if err := os.CopyFS(root, fstest.MapFS{
+		"actors/start.go":                         {Data: []byte("package actors\n\nfunc Start() {}\n")},
+		"internal/archtest/testdata/exported.txt": {},
+	}); err != nil {
+		t.Fatal(err)
+	}
+
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.CommandContext(t.Context(), self, "-test.run=^TestExportedSymbolsAreListed$", "-update")
+	cmd.Dir = root + "/internal/archtest"
+
+	if output, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(output), "[actors.Start]") {
+		t.Errorf("got %v and %q, want a refusal that names actors.Start", err, output)
 	}
 }
