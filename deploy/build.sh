@@ -3,7 +3,7 @@
 #
 # deploy/goflags has the flags of every build and test. Its tags omit gin's msgpack codec and
 # kustomize's plugins. Both are unused, and plugins keep the linker from dropping unused methods.
-# It also compiles no DWARF, which the linker would drop. That saves a sixth of a cold build.
+# Its -gcflags turn off DWARF debug information, which the linker drops anyway. That makes a cold build faster.
 set -euo pipefail
 [ $# = 2 ] || { echo "usage: build.sh VERSION FILE" >&2; exit 2; }
 out=$(realpath -m "$2")

@@ -60,7 +60,7 @@ type server struct {
 	responds func(context.Context) bool
 	// portable says that dir may be a copy, with the pid file of the original.
 	portable bool
-	// otherPorts are those of Galera that this start needs. Galera would end without naming a taken one.
+	// otherPorts lists Galera's ports. start checks them too, so that its error names the port that is taken.
 	otherPorts []int
 }
 

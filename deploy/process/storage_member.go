@@ -189,6 +189,8 @@ func (h memberHost) Observe(ctx context.Context, f galera.Folder) (seen galera.S
 		if _, seen.Running, err = h.d.checkServer(m.lock, srv); err != nil {
 			return err
 		}
+
+		// describeEnd may read the log, so it runs only when checkServer has recorded a new exit.
 		if ended := m.lock.reasons[srv.conf()]; ended != known {
 			m.lock.reasons[srv.conf()] = describeEnd(srv, ended)
 		}
@@ -201,7 +203,7 @@ func (h memberHost) Observe(ctx context.Context, f galera.Folder) (seen galera.S
 	return seen, err
 }
 
-// startFailed is how MariaDB ends if it cannot start.
+// startFailed is what reap returns for a MariaDB that could not start.
 const startFailed = "exited with status 1"
 
 // describeEnd quotes the log only for a failed start. A server that has run may have logged users' data.

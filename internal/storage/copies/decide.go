@@ -172,7 +172,7 @@ func (d *decider) notePrimary(view Report) {
 func (d *decider) chooseActive(view Report) {
 	worst := gone
 	if active := d.Member(d.Active); active != nil && slices.Contains(view.View, active.Node) {
-		// It may take queries, and only its own agent can end that. If it has stopped, the view is outdated.
+		// A silent member may still take queries. A stopped one shows that the view is outdated, so wait for a newer view.
 		if report, _ := d.report(active); report.State != Running {
 			return
 		}
@@ -286,7 +286,7 @@ func (d *decider) joinOne() {
 		case slices.Contains(d.Writers, m.Node):
 			// A full copy would replace the only disk that has its last writes.
 		case !m.Away:
-			// If it has stopped, the view is outdated, and the others may have stopped too.
+			// A stopped member in the view shows that the view is outdated. There may be no running member to join.
 		case report.State == Stopped && !d.Resting[m.Node] && !d.lacksRoom(m) && next == nil:
 			next = m
 		}
