@@ -53,7 +53,7 @@ func (c *chaos) injectRandomFault() {
 		c.replace(victim)
 	case 6:
 		c.t.Logf("transfer the lead")
-		_ = c.leader().store().raft.LeadershipTransfer().Error()
+		_ = c.leader().store().handOver("")
 	case 7:
 		skew := time.Duration(c.rand.Int64N(int64(48*time.Hour))) - 24*time.Hour
 		c.t.Logf("the clock of %s jumps by %v", victim.name, skew)

@@ -177,12 +177,16 @@ func (s *Store) start(conf *raft.Config, snaps *snapshots) (record, error) {
 	s.contacts, s.heartbeats = newContacts(s.cfg.hooks.split.gap), newHeartbeats(s.cfg.hooks.failureDelay)
 	s.lags = newLags(s.cfg.hooks.split.gap)
 	transport := s.cfg.hooks.transport(s.transport)
+	transport = transferTransport{transport}
 	transport = stallTransport{transport, s.isStalled}
 	transport = heartbeatTransport{transport, s.heartbeats}
 	transport = contactTransport{transport, s.contacts}
 	transport = lagTransport{transport, s.lags, func() uint64 { return s.View().Index() }}
-	s.raft, err = newRaft(conf, s.cfg.hooks.fsm(fsm{s.state}), s.logs, snaps, transport)
-	return deploymentID, err
+	if s.raft, err = newRaft(conf, s.cfg.hooks.fsm(fsm{s.state}), s.logs, snaps, transport); err != nil {
+		return record{}, err
+	}
+	s.catchUpQueues = watchCatchUpQueues(s.raft, s.log)
+	return deploymentID, nil
 }
 
 // begin prepares a node without Raft state. If the node was a founder, it stopped before

@@ -157,6 +157,9 @@ type Store struct {
 	caughtUp atomic.Uint64
 	handler  atomic.Pointer[Handler]
 
+	transferring  sync.Mutex // held during a transfer of leadership
+	catchUpQueues *catchUpQueues
+
 	reviewWanted chan struct{} // wakes membership.run
 
 	slots   chan struct{} // one for each proposal that Raft has not answered

@@ -167,27 +167,3 @@ func (s *Store) configured(f raft.IndexFuture) error {
 	}
 	return s.failure(err, false)
 }
-
-// handOver transfers leadership to the given voter, or to a live one if to is empty. Raft
-// brings the target up to date first.
-func (s *Store) handOver(to wire.NodeName) error {
-	if to == "" {
-		to = s.successor()
-	}
-	server, ok := s.server(to)
-	if !ok {
-		return s.await(s.raft.LeadershipTransfer()) // Raft picks the longest log, alive or not
-	}
-	return s.await(s.raft.LeadershipTransferToServer(server.ID, server.Address))
-}
-
-// successor returns another voter that seems alive, or "" if there is none.
-func (s *Store) successor() wire.NodeName {
-	peers := s.directory.get()
-	for _, v := range s.Status().Voters {
-		if v != s.cfg.Node && s.membership.isAlive(v, peers) {
-			return v
-		}
-	}
-	return ""
-}

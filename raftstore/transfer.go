@@ -1,0 +1,149 @@
+package raftstore
+
+import (
+	"errors"
+	"maps"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+// transferIssue describes the fault that catchUpQueues works around.
+const transferIssue = "https://github.com/hashicorp/raft/issues/696"
+
+var errTransferUnanswered = errors.New("no answer within the election timeout")
+
+// handOver transfers leadership to the given voter, or to a live one if to is empty. Raft
+// brings the target up to date first, and refuses all entries until the transfer has ended.
+func (s *Store) handOver(to wire.NodeName) error {
+	s.transferring.Lock()
+	defer s.transferring.Unlock()
+
+	// The queues are those of this term, even if the transfer outlasts it.
+	queues := s.catchUpQueues.all()
+	defer func() {
+		for _, queue := range queues {
+			queue.TryRecv()
+		}
+	}()
+
+	if to == "" {
+		to = s.successor()
+	}
+	server, ok := s.server(to)
+	if !ok {
+		return s.await(s.raft.LeadershipTransfer()) // Raft picks the longest log, alive or not
+	}
+	return s.await(s.raft.LeadershipTransferToServer(server.ID, server.Address))
+}
+
+// successor returns another voter that seems alive, or "" if there is none.
+func (s *Store) successor() wire.NodeName {
+	peers := s.directory.get()
+	for _, v := range s.Status().Voters {
+		if v != s.cfg.Node && s.membership.isAlive(v, peers) {
+			return v
+		}
+	}
+	return ""
+}
+
+// catchUpQueues holds the unexported channels in which a transfer asks Raft to bring a follower up to date.
+//
+// Each has room for one request, and a transfer that times out leaves its request there. The next
+// one waits for room, beyond its timeout and its term. Until it gets some, this node accepts no entry as
+// a leader. So handOver makes room after each transfer.
+type catchUpQueues struct {
+	log hclog.Logger
+
+	mu     sync.Mutex
+	queues map[raft.ServerID]reflect.Value // guarded by mu
+}
+
+// watchCatchUpQueues collects the queues whenever r begins to replicate to a follower.
+func watchCatchUpQueues(r *raft.Raft, log hclog.Logger) *catchUpQueues {
+	c := &catchUpQueues{log: log, queues: map[raft.ServerID]reflect.Value{}}
+
+	// Raft calls this filter in its main loop, which alone may read the leader's state.
+	r.RegisterObserver(raft.NewObserver(nil, false, func(o *raft.Observation) bool {
+		if follower, ok := o.Data.(raft.PeerObservation); ok {
+			c.update(r, follower)
+		}
+		return false
+	}))
+	return c
+}
+
+func (c *catchUpQueues) update(r any, follower raft.PeerObservation) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if follower.Removed {
+		delete(c.queues, follower.Peer.ID)
+		return
+	}
+
+	queue, ok := findCatchUpQueue(r, follower.Peer.ID)
+	if !ok {
+		c.log.Warn("this build has an unknown version of hashicorp/raft, so a failed transfer of leadership may block all changes; "+
+			"build FrameDB with the version in its go.mod", "issue", transferIssue)
+		return
+	}
+	c.queues[follower.Peer.ID] = queue
+}
+
+func (c *catchUpQueues) all() []reflect.Value {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	return slices.Collect(maps.Values(c.queues))
+}
+
+// findCatchUpQueue finds a follower's queue in r, a *raft.Raft. It returns false if this version of
+// Raft has other fields.
+func findCatchUpQueue(r any, follower raft.ServerID) (reflect.Value, bool) {
+	followers := fieldOf(fieldOf(reflect.ValueOf(r), "leaderState"), "replState")
+	if followers.Kind() != reflect.Map || followers.Type().Key() != reflect.TypeOf(follower) {
+		return reflect.Value{}, false
+	}
+
+	queue := fieldOf(followers.MapIndex(reflect.ValueOf(follower)), "triggerDeferErrorCh")
+	if queue.Kind() != reflect.Chan || !queue.CanAddr() {
+		return reflect.Value{}, false
+	}
+
+	// Package reflect does not receive from an unexported field, but from a new pointer to it.
+	return reflect.NewAt(queue.Type(), queue.Addr().UnsafePointer()).Elem(), true
+}
+
+// fieldOf returns a field of a struct or of a pointer to one, or else the zero Value.
+func fieldOf(v reflect.Value, name string) reflect.Value {
+	if v = reflect.Indirect(v); v.Kind() != reflect.Struct {
+		return reflect.Value{}
+	}
+	return v.FieldByName(name)
+}
+
+// transferTransport limits the wait for the target of a transfer. If that hangs, the leader would
+// otherwise refuse all entries for transportTimeout.
+type transferTransport struct{ fullTransport }
+
+func (t transferTransport) TimeoutNow(id raft.ServerID, to raft.ServerAddress, args *raft.TimeoutNowRequest, reply *raft.TimeoutNowResponse) error {
+	var answer raft.TimeoutNowResponse
+	done := make(chan error, 1)
+	go func() { done <- t.fullTransport.TimeoutNow(id, to, args, &answer) }()
+
+	select {
+	case err := <-done:
+		*reply = answer
+		return err
+	case <-time.After(electionTimeout):
+		return errTransferUnanswered
+	}
+}
