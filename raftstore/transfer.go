@@ -17,7 +17,12 @@ import (
 // transferIssue describes the fault that catchUpQueues works around.
 const transferIssue = "https://github.com/hashicorp/raft/issues/696"
 
-var errTransferUnanswered = errors.New("no answer within the election timeout")
+// takeOverTimeout is how long a leader waits for the answer of a transfer's target. A lower value accepts
+// entries again sooner. But a late request still starts an election, which the target then loses, and
+// that costs up to three election timeouts.
+const takeOverTimeout = 3 * electionTimeout
+
+var errTransferUnanswered = errors.New("no answer in time")
 
 // handOver transfers leadership to the given voter, or to a live one if to is empty. Raft
 // brings the target up to date first, and refuses all entries until the transfer has ended.
@@ -25,7 +30,7 @@ func (s *Store) handOver(to wire.NodeName) error {
 	s.transferring.Lock()
 	defer s.transferring.Unlock()
 
-	// The queues are those of this term, even if the transfer outlasts it.
+	// Collect the queues now, because a later term replaces them.
 	queues := s.catchUpQueues.all()
 	defer func() {
 		for _, queue := range queues {
@@ -57,8 +62,8 @@ func (s *Store) successor() wire.NodeName {
 // catchUpQueues holds the unexported channels in which a transfer asks Raft to bring a follower up to date.
 //
 // Each has room for one request, and a transfer that times out leaves its request there. The next
-// one waits for room, beyond its timeout and its term. Until it gets some, this node accepts no entry as
-// a leader. So handOver makes room after each transfer.
+// transfer then blocks, even after its timeout and the end of the term. While it blocks, this node refuses
+// all entries whenever it leads. So handOver makes room after each transfer.
 type catchUpQueues struct {
 	log hclog.Logger
 
@@ -118,7 +123,7 @@ func findCatchUpQueue(r any, follower raft.ServerID) (reflect.Value, bool) {
 		return reflect.Value{}, false
 	}
 
-	// Package reflect does not receive from an unexported field, but from a new pointer to it.
+	// Package reflect refuses to receive from an unexported field. NewAt lifts that restriction.
 	return reflect.NewAt(queue.Type(), queue.Addr().UnsafePointer()).Elem(), true
 }
 
@@ -130,8 +135,8 @@ func fieldOf(v reflect.Value, name string) reflect.Value {
 	return v.FieldByName(name)
 }
 
-// transferTransport limits the wait for the target of a transfer. If that hangs, the leader would
-// otherwise refuse all entries for transportTimeout.
+// transferTransport limits the wait for the target of a transfer. If the target hangs, the leader
+// would otherwise refuse all entries for transportTimeout.
 type transferTransport struct{ fullTransport }
 
 func (t transferTransport) TimeoutNow(id raft.ServerID, to raft.ServerAddress, args *raft.TimeoutNowRequest, reply *raft.TimeoutNowResponse) error {
@@ -143,7 +148,7 @@ func (t transferTransport) TimeoutNow(id raft.ServerID, to raft.ServerAddress, a
 	case err := <-done:
 		*reply = answer
 		return err
-	case <-time.After(electionTimeout):
+	case <-time.After(takeOverTimeout):
 		return errTransferUnanswered
 	}
 }

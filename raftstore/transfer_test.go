@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -84,12 +86,23 @@ func (t hangingTransport) TimeoutNow(id raft.ServerID, to raft.ServerAddress, ar
 	return t.NetworkTransport.TimeoutNow(id, to, args, reply)
 }
 
-// The first transfer may be served, the second fills Raft's queue, and the third waits for room.
+// Raft may still take the first transfer's request. The second fills the queue, and the third waits for room.
 const transfersThatBlock = 3
 
 func TestTransfersToAHangingFollowerLeaveTheLeaderWritable(t *testing.T) {
 	t.Parallel()
 	f := newHangingFleet(t)
+	f.failTransfers()
+
+	f.write("n1", "a")
+}
+
+// Raft makes new queues for each term.
+func TestTransfersInALaterTermLeaveTheLeaderWritable(t *testing.T) {
+	t.Parallel()
+	f := newHangingFleet(t)
+	f.makeLeader("n2")
+	f.makeLeader("n1")
 	f.failTransfers()
 
 	f.write("n1", "a")
@@ -114,12 +127,71 @@ func TestTransferWithoutAnAnswerLeavesTheLeaderWritable(t *testing.T) {
 	t.Parallel()
 	f := newHangingFleet(t)
 	f.holdsRequests.Store(true)
-	f.waitFor("the transfer fails", func() bool {
-		return errors.Is(f.store("n1").TransferLeadership(f.ctx, "n3"), wire.ErrConflict)
+	f.waitFor("n1 leads, and the transfer fails", func() bool {
+		leader := f.store("n1")
+		return leader.TransferLeadership(f.ctx, "n1") == nil && errors.Is(leader.TransferLeadership(f.ctx, "n3"), wire.ErrConflict)
 	})
 
 	f.write("n1", "a")
 	f.check("a")
+}
+
+// Without the lock, a second call would take the running transfer's request out of the queue.
+func TestHandOverHoldsItsLockDuringTheTransfer(t *testing.T) {
+	t.Parallel()
+	f := newHangingFleet(t)
+	f.holdsRequests.Store(true)
+	leader := f.store("n1")
+
+	var transfers sync.WaitGroup
+	defer transfers.Wait()
+	f.waitFor("a transfer holds the lock", func() bool {
+		if !leader.transferring.TryLock() {
+			return true
+		}
+		leader.transferring.Unlock()
+
+		if leader.TransferLeadership(f.ctx, "n1") == nil {
+			transfers.Go(func() { _ = leader.handOver("n3") })
+		}
+		return false
+	})
+}
+
+// slowTarget answers a request to take over after a delay.
+type slowTarget struct {
+	fullTransport
+	delay time.Duration
+	err   error
+}
+
+func (s slowTarget) TimeoutNow(id raft.ServerID, _ raft.ServerAddress, _ *raft.TimeoutNowRequest, reply *raft.TimeoutNowResponse) error {
+	<-time.After(s.delay)
+	reply.ID = []byte(id)
+	return s.err
+}
+
+func TestTransferTransportLimitsTheWait(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		target  slowTarget
+		wantID  string
+		wantErr error
+	}{
+		"in time":  {target: slowTarget{delay: takeOverTimeout - 1}, wantID: "n2"},
+		"lost":     {target: slowTarget{err: errLost}, wantID: "n2", wantErr: errLost},
+		"too late": {target: slowTarget{delay: takeOverTimeout + 1}, wantErr: errTransferUnanswered},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var reply raft.TimeoutNowResponse
+			err := transferTransport{c.target}.TimeoutNow("n2", "", new(raft.TimeoutNowRequest), &reply)
+			<-time.After(transportTimeout) // a late answer must not reach reply
+
+			if !errors.Is(err, c.wantErr) || string(reply.ID) != c.wantID {
+				t.Errorf("%s: got %q and %v, want %q and %v", name, reply.ID, err, c.wantID, c.wantErr)
+			}
+		})
+	}
 }
 
 func TestCatchUpQueuesFollowTheConfiguration(t *testing.T) {
