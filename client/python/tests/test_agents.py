@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import http.server
 import json
+import os
 import pickle
 import signal
 import socket
@@ -242,6 +243,7 @@ def test_frames_flow_without_an_agent(sig: signal.Signals, monkeypatch: pytest.M
             db.create_cluster("alpha")
             db.put(db.map("camera").source, {"1x1": b"first"})
             agent.process.send_signal(sig)
+            os.waitid(os.P_PID, agent.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
             for share in (False, True):
                 assert db.get(db.put("camera", {"1x1": b"next"}, share=share)).data == b"next"
     finally:

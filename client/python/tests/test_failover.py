@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import os
-import signal
 from collections.abc import Iterator
 
 import pytest
@@ -93,14 +91,10 @@ def test_consumer_leaves_silent_agent(
     with join(local.tcp, remote, source, group) as waiting, join(local.tcp, remote, source, f"{group}b") as busy:
         first = db.put(source, {"1x1": b"x"})
         assert [f.key for f in waiting.take(timeout=60) + busy.take(timeout=60)] == [first, first]
-        local.process.send_signal(signal.SIGSTOP)
-        try:
-            os.waitpid(local.process.pid, os.WUNTRACED)
+        with local.frozen():
             second = db.put(source, {"1x1": b"x"})
             got = waiting.take(9, timeout=60)
             eventually(lambda: nodes(db, f"{group}b") == ["remote"], "the busy consumer stays")
-        finally:
-            local.process.send_signal(signal.SIGCONT)
         for consumer, frames in ((waiting, got), (busy, [])):
             while second not in [f.key for f in frames]:
                 frames = consumer.take(9, timeout=60) or pytest.fail("the frame is lost")

@@ -36,16 +36,6 @@ def running(agent: Agent) -> Iterator[Agent]:
         agent.remove()
 
 
-@contextlib.contextmanager
-def frozen(agent: Agent) -> Iterator[None]:
-    agent.process.send_signal(signal.SIGSTOP)
-    try:
-        os.waitid(os.P_PID, agent.process.pid, os.WSTOPPED)
-        yield
-    finally:
-        agent.process.send_signal(signal.SIGCONT)
-
-
 def test_restarts_under_16_threads_give_nobody_wrong_bytes() -> None:
     rounds, stop = [0] * 16, threading.Event()
 
@@ -106,7 +96,7 @@ def test_frozen_agent_ends_each_call_and_stores_no_abandoned_put(
             (connection,) = store._client.current().local._idle
             assert connection.patience == 0.1
 
-            with frozen(agent), pytest.raises(framedb.UnavailableError) as e:
+            with agent.frozen(), pytest.raises(framedb.UnavailableError) as e:
                 call(store)
             assert not isinstance(e.value, framedb.OutcomeUnknownError)
 

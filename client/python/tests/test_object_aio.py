@@ -7,7 +7,6 @@ import contextlib
 import inspect
 import io
 import random
-import signal
 import threading
 from collections.abc import AsyncIterator
 from concurrent.futures import ThreadPoolExecutor
@@ -167,8 +166,7 @@ def test_async_calls_leave_the_loop_free_while_the_agent_is_frozen(
             await store.put(prefix + "a", b"a")
 
             with contextlib.ExitStack() as stack:
-                agent.process.send_signal(signal.SIGSTOP)
-                stack.callback(agent.process.send_signal, signal.SIGCONT)
+                stack.enter_context(agent.frozen())
 
                 get = asyncio.create_task(store.get(prefix + "a"))
                 async with store.open(prefix + "b", "wb") as file:

@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/proctest"
@@ -199,8 +201,14 @@ func (a *Agent) PowerOff() {
 	}
 }
 
-// Signal sends a signal to the running agent, such as SIGSTOP.
-func (a *Agent) Signal(sig syscall.Signal) error { return a.cmd.Process.Signal(sig) }
+// Signal sends a signal to the running agent. After SIGSTOP, it waits until all threads have stopped:
+// they work on until the one that takes the signal gets a core.
+func (a *Agent) Signal(sig syscall.Signal) error {
+	if err := a.cmd.Process.Signal(sig); err != nil || sig != syscall.SIGSTOP {
+		return err
+	}
+	return unix.Waitid(unix.P_PID, a.PID(), nil, unix.WSTOPPED|unix.WEXITED|unix.WNOWAIT, nil)
+}
 
 // PID returns the process ID of the running agent.
 func (a *Agent) PID() int { return a.cmd.Process.Pid }

@@ -64,8 +64,6 @@ func (a *Agent) LoseFolder(path string) {
 	Must(a.T, a.Signal(syscall.SIGSTOP))
 	defer a.Signal(syscall.SIGCONT)
 
-	_, err := syscall.Wait4(a.PID(), nil, syscall.WUNTRACED, nil) // returns once all its threads have stopped
-	Must(a.T, err)
 	Must(a.T, os.RemoveAll(path))
 }
 
