@@ -81,7 +81,7 @@ LONGEST = (
 MARKS = {
     "system": re.compile(r"\btiertest\.Slow\b|\bagenttest\.Release\b"),
     "gate": re.compile(r"\btiertest\.Gate\b"),
-    "wide": re.compile(r"\btiertest\.Wide\b|\bagenttest\.Format\d+Release\b"),
+    "wide": re.compile(r"\btiertest\.Wide\b|\bagenttest\.ReleaseOf\b"),
 }
 TEST_NAME = re.compile(r"(?!TestMain$)(Test|Fuzz|Example)\w*")
 LITERAL_OR_COMMENT = re.compile(r""" "(\\.|[^"\\])*" | '(\\.|[^'\\])*' | `[^`]*` | //.* """, re.VERBOSE)

@@ -173,9 +173,9 @@ func TestTiersFindMarksThroughHelpers(t *testing.T) {
 	c := newCheckout(t)
 	c.write("store/marks_test.go", `package p
 
-var oldest = agenttest.Format1Release
+var oldest = agenttest.ReleaseOf
 
-func (fx *fixture) upgrade() { oldest(fx.t) }
+func (fx *fixture) upgrade() { oldest(fx.t, 1) }
 
 func TestQuick(t *testing.T) { t.Log('"', "tiertest.Wide") }
 

@@ -1,9 +1,10 @@
-"""A released version. It shares the cache and the lock of Go's internal/testkit/agenttest."""
+"""The latest release. It shares the cache and the lock of Go's internal/testkit/agenttest."""
 
 from __future__ import annotations
 
 import fcntl
 import os
+import re
 import subprocess
 import tempfile
 from pathlib import Path
@@ -15,8 +16,9 @@ git archive "$1" | tar -x -C "$2"
 GOFLAGS=$(<deploy/goflags) CGO_ENABLED=0 go -C "$2" build -ldflags '-s -w' -o framedb ./agent/cmd/framedb"""
 
 
-def release(commit: str) -> Path:
-    """Return the source tree of a commit, with its program `framedb`. It is built once."""
+def latest_release() -> Path:
+    """Return the source tree of the latest release, with its program `framedb`. It is built once."""
+    (commit,) = re.findall(r'latestRelease = "(\w+)"', Path(ROOT, "internal/testkit/agenttest/release.go").read_text())
     cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
     tree = cache / f"framedb-release-{commit}"
     if (tree / "framedb").exists():

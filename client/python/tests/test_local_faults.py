@@ -1,4 +1,4 @@
-"""The local connection with agents that restart, freeze, change their tokens, or belong to a release."""
+"""The local connection with agents that restart, freeze or change their tokens, and with the latest release's package."""
 
 from __future__ import annotations
 
@@ -17,14 +17,12 @@ from pathlib import Path
 import pytest
 from agents import Agent, eventually
 from jobs import BUCKET
-from releases import release
+from releases import latest_release
 
 import framedb
-from framedb._transport import localpool
 
 pytestmark = pytest.mark.slow
 
-RELEASE = "e25fa42d"  # the last one without local connections
 FILE = os.urandom(300_000)
 
 
@@ -142,24 +140,9 @@ def test_puts_follow_the_changes_of_their_token(tmp_path: Path, way: str, over_h
         assert (store.get("a"), bool(over_http), refusal()) == (b"1", way == "http", "forbidden")
 
 
-def test_calls_use_http_with_a_released_agent(over_http: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
-    upgrades, upgrade = [], localpool._upgrade
-    monkeypatch.setattr(localpool, "_upgrade", lambda *arguments: upgrades.append(1) or upgrade(*arguments))
-    monkeypatch.setattr(localpool, "_PAUSE", 600.0)
-
-    with running(Agent(binary=str(release(RELEASE) / "framedb"))) as agent, framedb.connect(agent.addr) as db:
-        db.create_bucket("old")
-        store, buffer = db.objects("old"), bytearray(len(FILE))
-        store.put("a", FILE, if_absent=True)
-        store.get_into("a", buffer)
-        assert store.get("a") == store.get_many(["a"])[0] == store.view("a") == buffer == FILE
-    assert (upgrades, over_http[-4:]) == ([1], ["PUT", "GET", "GET", "POST"])
-
-
 RELEASED_PROGRAM = """
 import pickle, sys, framedb
 store, key = framedb.connect().objects(sys.argv[1]), sys.argv[2]
-assert not hasattr(store, "view")
 data = store.get(key)
 store.put(key + "-copy", data)
 assert store.get_many([key + "-copy"]) == [store.open(key).read()] == [data]
@@ -170,7 +153,7 @@ pickle.dump(store, sys.stdout.buffer)
 @pytest.mark.usefixtures("job_bucket")
 def test_released_package_and_its_pickles_work(db: framedb.FrameDB, prefix: str, over_http: list[str]) -> None:
     db.objects(BUCKET).put(prefix + "a", FILE)
-    env = {**os.environ, "PYTHONPATH": str(release(RELEASE) / "client/python/src"), "PYTHONDONTWRITEBYTECODE": "1"}
+    env = {**os.environ, "PYTHONPATH": str(latest_release() / "client/python/src"), "PYTHONDONTWRITEBYTECODE": "1"}
     pickled = subprocess.check_output([sys.executable, "-c", RELEASED_PROGRAM, BUCKET, prefix + "a"], env=env)
 
     store = pickle.loads(pickled)

@@ -41,8 +41,10 @@ func put(ctx context.Context, store *objects.Store, key objects.Key) error {
 	return err
 }
 
+func identityOf(row wire.Cluster) string { return fmt.Sprint(row.Name, "-", row.CreateIndex) }
+
 func startWriting(t *testing.T, row wire.Cluster, store *objects.Store) *cluster {
-	c := &cluster{name: row.Name, identity: fmt.Sprint(row.Name, "-", row.CreateIndex), members: row.Replicas, store: store}
+	c := &cluster{name: row.Name, identity: identityOf(row), members: row.Replicas, store: store}
 	agenttest.Must(t, c.write(t.Context(), 0))
 
 	ctx, cancel := context.WithCancel(t.Context())

@@ -2,8 +2,10 @@ package clusters
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -37,7 +39,7 @@ func TestClustersOfTheReleaseKeepTheirOwnObjects(t *testing.T) {
 }
 
 func TestClustersOfFormat11KeepTheirOwnObjects(t *testing.T) {
-	_, release := agenttest.Format11Release(t)
+	_, release := agenttest.ReleaseOf(t, 11)
 	t.Parallel()
 	runModel(t, release)
 }
@@ -51,15 +53,16 @@ func runModel(t *testing.T, founder string) {
 
 	soaktest.Repeat(t, func(t *testing.T) {
 		m := newModel(t, random, founder)
-		alpha, beta := m.create("alpha", 4), m.create("beta", 2)
 
 		// Alpha's Sentinels have the newer epoch, and remember the ports that are freed here.
-		m.failOver(alpha)
-		m.scale(alpha, 3)
-		if founder != agenttest.Binary() {
-			m.upgrade()
+		if founder == agenttest.Binary() {
+			alpha, _ := m.create("alpha", 4), m.create("beta", 2)
+			m.failOver(alpha)
+			m.scale(alpha, 3)
+		} else {
+			m.inherit()
 		}
-		m.scale(beta, 3)
+		m.scale(m.clusters["beta"], 3)
 		m.check()
 
 		for range passes {
@@ -133,13 +136,47 @@ func (m *model) create(name wire.ClusterName, members int) *cluster {
 	m.t.Logf("create %s with %d members, backup: %v", name, members, spec.Backup)
 	row, err := m.api.CreateCluster(m.t.Context(), wire.CreateCluster{Name: name, ClusterSpec: spec}, polltest.Timeout)
 	agenttest.Must(m.t, err)
+	return m.add(row)
+}
 
-	if m.stores[name] == nil {
-		m.stores[name], err = m.api.Objects(m.t.Context(), wire.FrameDBID(name))
+// add starts the writer of a cluster.
+func (m *model) add(row wire.Cluster) *cluster {
+	if m.stores[row.Name] == nil {
+		store, err := m.api.Objects(m.t.Context(), wire.FrameDBID(row.Name))
 		agenttest.Must(m.t, err)
+		m.stores[row.Name] = store
 	}
-	m.clusters[name] = startWriting(m.t, row, m.stores[name])
-	return m.clusters[name]
+
+	m.clusters[row.Name] = startWriting(m.t, row, m.stores[row.Name])
+	return m.clusters[row.Name]
+}
+
+// inherit lets a release take the first steps with its own command, and upgrades its agent.
+func (m *model) inherit() {
+	stored := map[wire.ClusterName]objects.Key{}
+	for i, name := range []wire.ClusterName{"alpha", "beta"} {
+		members, backup := 4-2*i, m.random.IntN(2) == 0
+		m.agent.Framedb(fmt.Sprintf("cluster create %s --replicas %d --backup=%v --down-after 1m", name, members, backup), 0)
+
+		var row wire.Cluster
+		agenttest.Must(m.t, m.agent.Ask(http.MethodGet, "/v1/clusters/"+string(name), "", &row))
+		stored[name] = objects.Key(identityOf(row) + "/released")
+		path := fmt.Sprintf("/v1/framedbs/%s/objects/%s", name, stored[name])
+		agenttest.Must(m.t, m.agent.Ask(http.MethodPut, path, string(stored[name]), new(any)))
+	}
+	m.agent.AwaitOutput("cluster failover alpha", 0)
+	m.agent.Framedb("cluster scale alpha --replicas 3 --quorum 2", 0)
+
+	m.upgrade()
+	for name, key := range stored {
+		row, err := m.api.Cluster(m.t.Context(), name)
+		agenttest.Must(m.t, err)
+
+		c := m.add(row)
+		c.mu.Lock()
+		c.acknowledged = append(c.acknowledged, key)
+		c.mu.Unlock()
+	}
 }
 
 func sizeOf(members int) wire.UpdateCluster {

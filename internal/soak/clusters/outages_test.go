@@ -34,13 +34,13 @@ func TestNewestCopyWinsOnOneNodeOfTheRelease(t *testing.T) {
 
 // Clusters of data format 11 have no stamps.
 func TestNewestCopyWinsInAClusterOfFormat11(t *testing.T) {
-	_, release := agenttest.Format11Release(t)
+	_, release := agenttest.ReleaseOf(t, 11)
 	t.Parallel()
 	runOutages(t, siteSize, release)
 }
 
 func TestNewestCopyWinsOnOneNodeOfFormat11(t *testing.T) {
-	_, release := agenttest.Format11Release(t)
+	_, release := agenttest.ReleaseOf(t, 11)
 	t.Parallel()
 	runOutages(t, 1, release)
 }
@@ -58,7 +58,7 @@ func runOutages(t *testing.T, nodes int, founder string) {
 	soaktest.Repeat(t, func(t *testing.T) {
 		o := outages{newSite(t, nodes, founder), random}
 		if founder != agenttest.Binary() {
-			o.upgradeThroughStops()
+			o.upgradeAfterAStop()
 		}
 
 		steps := []func(){o.stopAll, o.stopOne, o.loseMastersDisk, o.restoreMastersDisk, o.stopAllButALaggard, o.switchBackup}
@@ -90,14 +90,12 @@ func (o outages) replicas() (first, second int) {
 	return (o.master + step) % siteSize, (o.master + 2*step) % siteSize
 }
 
-func (o outages) upgradeThroughStops() {
-	for _, i := range o.random.Perm(len(o.Agents)) {
-		o.T.Logf("stop all, and upgrade agent %d", i)
-		o.powerOff(0, 1, 2)
-		o.Agents[i].Binary = agenttest.Binary()
-		o.check()
-		o.write(siteSize - 1)
-	}
+func (o outages) upgradeAfterAStop() {
+	o.T.Log("stop all, and upgrade")
+	o.powerOff(0, 1, 2)
+	o.Upgrade()
+	o.check()
+	o.write(siteSize - 1)
 }
 
 // boot starts two of three nodes, so that the third returns last.

@@ -3,11 +3,11 @@ package clusters
 import (
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"syscall"
 	"testing"
 
@@ -52,9 +52,8 @@ func newSite(t *testing.T, nodes int, binary string, preparations ...func(*site)
 	s.api = s.Agents[0].Client()
 
 	// A busy machine must cause no failover by Sentinel, which may lose writes.
-	spec := wire.ClusterSpec{NodeTag: "site", Replicas: siteSize, Quorum: 2, Backup: true, AcrossNodes: nodes > 1, DownAfter: 60_000}
-	_, err := s.api.CreateCluster(t.Context(), wire.CreateCluster{Name: orders, ClusterSpec: spec}, polltest.Timeout)
-	agenttest.Must(t, err)
+	const create = "cluster create %s --node-tag site --replicas %d --quorum 2 --backup --across-nodes=%v --down-after 1m --wait %v"
+	s.Agents[0].Framedb(fmt.Sprintf(create, orders, siteSize, nodes > 1, polltest.Timeout), 0)
 
 	s.awaitReady()
 	s.write(siteSize - 1)
@@ -71,11 +70,12 @@ func mountDisks(s *site) {
 func (s *site) awaitReady() {
 	s.T.Helper()
 	polltest.Until(s.T, "the cluster is ready", func() error {
-		row, err := s.api.SyncCluster(s.T.Context(), orders)
+		var row wire.Cluster
+		err := s.Agents[0].Ask(http.MethodPost, "/v1/clusters/"+string(orders)+"/sync", "", &row)
 		if err != nil || row.Status.Phase != wire.PhaseReady {
 			return fmt.Errorf("got %+v, %v", row.Status, err)
 		}
-		if s.members, err = s.api.Instances(s.T.Context(), client.InstanceQuery{Cluster: orders}); err != nil {
+		if err := s.Agents[0].Ask(http.MethodGet, "/v1/instances?cluster="+string(orders), "", &s.members); err != nil {
 			return err
 		}
 
@@ -128,8 +128,8 @@ func (s *site) put(replicas int) {
 	s.puts++
 	key := objects.Key(fmt.Sprint("order-", s.puts))
 	polltest.Until(s.T, "a confirmed put", func() error {
-		_, err := s.store().Put(s.T.Context(), key, strings.NewReader(string(key)), objects.PutOptions{Replicas: replicas})
-		return err
+		path := fmt.Sprintf("/v1/framedbs/%s/objects/%s?ack=replicated:%d", orders, key, replicas)
+		return s.Agents[0].Ask(http.MethodPut, path, string(key), new(any))
 	})
 	s.ledger = append(s.ledger, key)
 }

@@ -28,7 +28,7 @@ type chain struct {
 	// sources has the origin, and the name to which each group so far would forward.
 	sources []wire.SourceID
 
-	withoutData     bool // the stages change no named data, because it may be refused
+	withoutData     bool // the stages change no named data
 	damaged         bool // a fault may have destroyed frames and counts
 	mayRestart      bool // there was another cause for a restart
 	joinedAfterMove bool // a group has begun while frames may have waited on a former cluster
@@ -56,7 +56,7 @@ type hop struct {
 	doubtful bool
 }
 
-// chainSteps are the steps that data format 4 copes with.
+// chainSteps are the steps that keep the shape of a chain.
 var chainSteps = append([]step{{1, chainChange((*scenario).moveChain)}}, chainWork...)
 
 var chainWork = []step{

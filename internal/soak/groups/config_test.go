@@ -8,7 +8,6 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/clusterpool"
-	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
@@ -17,9 +16,9 @@ var configChanges = []step{
 	{4, configStep((*scenario).addMapping)},
 	{3, configStep((*scenario).move)},
 	{2, configStep((*scenario).removeMapping)},
-	{1, configStep(afterUpgrade((*scenario).declareGroup))},
-	{1, configStep(afterUpgrade((*scenario).updateGroup))},
-	{1, configStep(afterUpgrade((*scenario).removeGroup))},
+	{1, configStep((*scenario).declareGroup)},
+	{1, configStep((*scenario).updateGroup)},
+	{1, configStep((*scenario).removeGroup)},
 }
 
 // configStep returns a step that needs a leader. Afterwards all agents know of the change.
@@ -33,16 +32,7 @@ func configStep(change func(*scenario) bool) func(*scenario) bool {
 	}
 }
 
-// afterUpgrade returns a step that agents of data format 1 do not know.
-func afterUpgrade(change func(*scenario) bool) func(*scenario) bool {
-	return func(s *scenario) bool { return !s.hasFormat1() && change(s) }
-}
-
 func (s *scenario) hasLeader() bool { return 2*len(s.running()) > len(s.nodes) }
-
-func (s *scenario) hasFormat1() bool {
-	return slices.ContainsFunc(s.nodes, func(n *node) bool { return agenttest.IsFormat1Release(n.Binary) })
-}
 
 // remapped records that a source's mappings change.
 func (s *scenario) remapped(src *source) {
@@ -196,9 +186,6 @@ func (s *scenario) remove(g *group) {
 // waitRecorded waits until Raft has a consumer's pattern. A consumer does not wait for a slow leader.
 func (s *scenario) waitRecorded(g *group, pattern string) {
 	s.t.Helper()
-	if s.hasFormat1() {
-		return
-	}
 	polltest.Until(s.t, fmt.Sprintf("%s is recorded with %s", g.name, pattern), func() error {
 		record, err := s.api().Group(s.t.Context(), g.name)
 		if err == nil && !slices.Contains(record.Sources, pattern) {

@@ -7,7 +7,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Steps of consumers. Agents of data format 1 cope with plainConsumerSteps.
+// Steps of consumers.
 var (
 	plainConsumerSteps = []step{
 		{12, consumerStep(func(s *scenario, c *consumer) bool { s.take(c, pick(s, 1, 1, 3, 8), 0); return true })},

@@ -2,13 +2,11 @@ package groups
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/framedb/framedb/client"
@@ -102,17 +100,6 @@ func (s *scenario) consumeInGo(in client.Consume) *client.Consumer {
 }
 
 var someData = map[string]*client.Value{"vectors": {Bytes: []byte("1\n2"), Format: "npy"}, "absent": nil}
-
-func checkDataAtOldAgents(t *testing.T, d *deployment) {
-	s := newScenario(t, d, 1, "refused-")
-	frame := s.holdAsStage()
-
-	err := frame.ForwardData(t.Context(), nil, someData)
-	if !errors.Is(err, wire.ErrConflict) || !strings.Contains(err.Error(), "upgrade") {
-		t.Errorf("got %v, want the advice to upgrade", err)
-	}
-	s.must(frame.Forward(t.Context(), nil))
-}
 
 const pythonStage = `import framedb, sys
 with framedb.consume(sys.argv[1] + "first.*", group=sys.argv[1] + "second", forward=True) as frames:

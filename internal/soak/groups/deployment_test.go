@@ -45,30 +45,31 @@ type node struct {
 // deployment is three agents and three clusters. The first agent owns the clusters of the near
 // tag, the second that of the far tag, and the third none, unless the clusters are pinned.
 type deployment struct {
-	t          *trace
-	nodes      []*node
-	agents     *agenttest.Deployment
-	clusters   map[wire.ClusterName]*frames.Cluster
-	pinned     map[wire.ClusterName]wire.NodeName // the nodes of clusters, if a tag has several
-	cleanup    func(func())                       // of the test that started the deployment; t may be a subtest
-	oldWriters []string                           // the commands of releases that write frames too
+	t        *trace
+	nodes    []*node
+	agents   *agenttest.Deployment
+	clusters map[wire.ClusterName]*frames.Cluster
+	pinned   map[wire.ClusterName]wire.NodeName // the nodes of clusters, if a tag has several
+	cleanup  func(func())                       // of the test that started the deployment; t may be a subtest
+	release  string                             // the command of the latest release, which writes frames too
 }
 
-// newDeployment starts agents of the given binary, with further settings.
-func newDeployment(t *testing.T, binary string, oldWriters []string, env ...string) *deployment {
-	d := &deployment{oldWriters: oldWriters}
-	d.start(t, binary, []wire.NodeTag{near, far, "spare"}, env...)
+// newDeployment starts agents with further settings.
+func newDeployment(t *testing.T, env ...string) *deployment {
+	d := &deployment{}
+	d.start(t, []wire.NodeTag{near, far, "spare"}, env...)
 	return d
 }
 
 // start starts an agent for each tag, and the clusters.
-func (d *deployment) start(t *testing.T, binary string, tags []wire.NodeTag, env ...string) {
+func (d *deployment) start(t *testing.T, tags []wire.NodeTag, env ...string) {
+	_, d.release = agenttest.Release(t) // groups would expire while a scenario waits for the build
 	d.t, d.cleanup = newTrace(t), t.Cleanup
 	d.clusters = map[wire.ClusterName]*frames.Cluster{}
 
 	d.agents = agenttest.NewDeployment(t, len(tags), append(env, agenttest.QuickSpill)...)
 	for i, a := range d.agents.Agents {
-		a.Name, a.Binary = wire.NodeName(fmt.Sprint("node-", i)), binary
+		a.Name = wire.NodeName(fmt.Sprint("node-", i))
 		a.Env = []string{"FRAMEDB_NODE_TAG=" + string(tags[i])}
 		d.nodes = append(d.nodes, &node{Agent: a, api: a.Client(), tag: tags[i]})
 	}

@@ -23,8 +23,7 @@ var fleetFaults = []fault{
 func TestFleetDeliversOrCounts(t *testing.T) {
 	t.Parallel()
 	d := &deployment{pinned: map[wire.ClusterName]wire.NodeName{replicated: "node-0", single: "node-2"}}
-	d.oldWriters = commandsOf(t, latestRelease)
-	d.start(t, agenttest.Binary(), []wire.NodeTag{near, far, near})
+	d.start(t, []wire.NodeTag{near, far, near})
 	runScenarios(t, d, fleetFaults)
 }
 

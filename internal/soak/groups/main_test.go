@@ -20,12 +20,7 @@ func TestMain(m *testing.M) {
 // TestGroupsDeliverOrCount runs one random scenario for each fault, and repeats that under make soak.
 func TestGroupsDeliverOrCount(t *testing.T) {
 	t.Parallel()
-	runScenarios(t, newDeployment(t, agenttest.Binary(), commandsOf(t, latestRelease), tokenSettings(t)...), faults)
-}
-
-func TestGroupsDeliverOrCountWithOlderWriters(t *testing.T) {
-	t.Parallel()
-	runScenarios(t, newDeployment(t, agenttest.Binary(), commandsOf(t, olderReleases...), tokenSettings(t)...), faults)
+	runScenarios(t, newDeployment(t, tokenSettings(t)...), faults)
 }
 
 func runScenarios(t *testing.T, d *deployment, faults []fault) {
@@ -36,9 +31,7 @@ func runScenarios(t *testing.T, d *deployment, faults []fault) {
 			seed := seeds.Uint64() // also for the scenarios that -run leaves out
 			ok := t.Run(f.name, func(t *testing.T) {
 				s := newScenario(t, d, scenarioSeed(t, seed), fmt.Sprintf("s%d-", scenarios))
-				if !agenttest.IsFormat3Release(agenttest.Binary()) {
-					s.startChain()
-				}
+				s.startChain()
 				s.run(50, plainWrites, oddWrites, plainConsumerSteps, consumerChanges, configChanges, chainSteps, chainChanges, redeploys)
 				f.run(s)
 				s.check()

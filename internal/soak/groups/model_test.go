@@ -269,8 +269,7 @@ func (s *subscription) destroy() {
 }
 
 // checkCounters compares the model with the counters of the group's queues for the source.
-// Agents of data format 1 do not list the unreported frames.
-func (s *subscription) checkCounters(queues []wire.GroupSource, hasUnreported bool) error {
+func (s *subscription) checkCounters(queues []wire.GroupSource) error {
 	var sum wire.GroupSource
 	for _, q := range queues {
 		sum.Waiting += q.Waiting
@@ -292,7 +291,7 @@ func (s *subscription) checkCounters(queues []wire.GroupSource, hasUnreported bo
 	case s.remapped:
 	case sum.Acknowledged != n.acked || n.owed != sum.Acknowledged+sum.Dropped+queued:
 		problem = "the counters do not add up to the frames written"
-	case hasUnreported && sum.Pending == n.held && sum.Dropped != n.reported+n.reporting+sum.Unreported:
+	case sum.Pending == n.held && sum.Dropped != n.reported+n.reporting+sum.Unreported:
 		problem = "the skipped frames do not add up to the reports"
 	}
 	if problem == "" {

@@ -13,7 +13,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
-// redeploys are the steps that change running programs. They need data format 5.
+// redeploys are the steps that change running programs.
 var redeploys = []step{
 	{2, configStep((*scenario).restartWithOtherSettings)},
 	{1, chainChange((*scenario).restartStageWithOtherSettings)},

@@ -1,7 +1,6 @@
 package groups
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -13,111 +12,18 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/soaktest"
 	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
-// released is a version whose agents and clients must work with those under test.
-type released struct {
-	name   string
-	format int
-	build  func(testing.TB) (tree, binary string)
-}
-
-var latestRelease = released{"Latest", 12, agenttest.Release}
-
-// olderReleases put a test into the second ring.
-var olderReleases = []released{
-	{"Format11", 11, agenttest.Format11Release},
-	{"Format9", 9, agenttest.Format9Release},
-	{"Format7", 7, agenttest.Format7Release},
-	{"Format6", 6, agenttest.Format6Release},
-	{"Format5", 5, agenttest.Format5Release},
-	{"Format4", 4, agenttest.Format4Release},
-	{"Format3", 3, agenttest.Format3Release},
-	{"Format1", 1, agenttest.Format1Release},
-}
-
-// commandsOf builds releases. Call it before a scenario begins, in which groups would expire meanwhile.
-func commandsOf(t *testing.T, list ...released) (binaries []string) {
-	t.Helper()
-	for _, r := range list {
-		_, binary := r.build(t)
-		binaries = append(binaries, binary)
-	}
-	return binaries
-}
-
-// TestUpgradeDeliversOrCounts upgrades three agents of a release one by one, while frames wait and
-// consumers hold some.
-func TestUpgradeDeliversOrCounts(t *testing.T) {
+// TestClientsOfTheReleaseWorkBesideTodays uses the command and the Python package of the latest release.
+func TestClientsOfTheReleaseWorkBesideTodays(t *testing.T) {
 	tiertest.Gate(t)
 	t.Parallel()
-	for _, r := range append([]released{latestRelease}, olderReleases...) {
-		t.Run(r.name, func(t *testing.T) {
-			t.Parallel()
-			checkUpgrade(t, r)
-		})
-	}
-}
+	tree, release := agenttest.Release(t)
+	d := newDeployment(t)
 
-func checkUpgrade(t *testing.T, from released) {
-	tree, release := from.build(t)
-	d := newDeployment(t, release, []string{release})
-	t.Run("ClientsAtOldAgents", func(t *testing.T) { checkClients(t, d, "old", tree, release) })
-
-	s := newScenario(t, d, soaktest.Random(t).Uint64(), "up-")
-	for _, src := range s.sources {
-		s.mapTo(src, pick(s, replicated, single))
-	}
-	s.catchUp()
-	for _, keepLast := range []int{keepAll, 3} {
-		g := s.newGroup()
-		g.keepLast, g.size = keepLast, "" // data format 1 does not report frames without the size
-		s.startConsumer(g, []string{"up-*"})
-	}
-	if from.format == 4 {
-		t.Run("DataAtOldAgents", func(t *testing.T) { checkDataAtOldAgents(t, d) })
-	}
-	if from.format >= 4 {
-		s.startChain()
-		s.chain.withoutData = from.format == 4
-	}
-	for _, i := range s.rand.Perm(len(s.nodes)) {
-		if at, old := s.nodes[(i+1)%len(s.nodes)], s.nodes[i]; from.format == 1 {
-			s.run(25, plainWrites, plainConsumerSteps)
-			s.checkGroupIsRefused(at, old)
-			s.checkRunIsRefused(at, old)
-		} else {
-			s.run(25, plainWrites, oddWrites, plainConsumerSteps, chainSteps)
-		}
-		s.stopAgent(s.nodes[i], false)
-		s.nodes[i].Binary = agenttest.Binary()
-		s.startAgents()
-		s.check()
-	}
-	for _, g := range s.groups { // their consumers may have joined before there were records
-		s.waitRecorded(g, "up-*")
-	}
-	if s.chain != nil {
-		s.waitChainUpgraded()
-		s.chain.withoutData = false
-	}
-	s.run(40, plainWrites, oddWrites, plainConsumerSteps, consumerChanges, configChanges, chainSteps, chainChanges)
-	s.finish()
-	t.Run("ClientsAtNewAgents", func(t *testing.T) { checkClients(t, d, "new", tree, release) })
-	if s.chain != nil {
-		t.Run("DataThroughOldProgram", func(t *testing.T) { checkDataThroughOldProgram(t, d, tree) })
-	}
-}
-
-// checkGroupIsRefused checks that no group is created while an agent is of data format 1.
-func (s *scenario) checkGroupIsRefused(at, old *node) {
-	s.t.Helper()
-	_, err := at.api.CreateGroup(s.t.Context(), wire.CreateGroup{Name: "early", Sources: []string{"up-*"}})
-	if err == nil || !agenttest.IsFormat1Release(at.Binary) && !(errors.Is(err, wire.ErrConflict) && strings.Contains(err.Error(), string(old.Name))) {
-		s.t.Fatalf("creating a group while %s is not upgraded: got %v, want a conflict that names it", old.Name, err)
-	}
+	t.Run("WritersAndConsumers", func(t *testing.T) { checkClients(t, d, tree, release) })
+	t.Run("DataThroughOldProgram", func(t *testing.T) { checkDataThroughOldProgram(t, d, tree) })
 }
 
 // program is a client of some version: the framedb command, which uses the Go client, or Python.
@@ -157,8 +63,8 @@ func (p program) consumer(d *deployment, source, group string, count int) *exec.
 }
 
 // checkClients lets old and new clients in both languages consume what each of them writes.
-func checkClients(t *testing.T, shared *deployment, prefix, tree, release string) {
-	s := newScenario(t, shared, 1, prefix+"-")
+func checkClients(t *testing.T, shared *deployment, tree, release string) {
+	s := newScenario(t, shared, 1, "clients-")
 	programs := []program{
 		{name: "old-go", binary: release},
 		{name: "new-go", binary: agenttest.Binary()},

@@ -2,7 +2,6 @@ package groups
 
 import (
 	"fmt"
-	"strings"
 
 	"golang.org/x/sync/errgroup"
 
@@ -88,15 +87,6 @@ func (s *scenario) runWithFault() {
 		s.stopAgent(pick(s, s.nodes...), s.oneIn(2))
 		s.startAgents()
 	})
-}
-
-// checkRunIsRefused checks that no run starts while an agent is of data format 1.
-func (s *scenario) checkRunIsRefused(at, old *node) {
-	s.t.Helper()
-	_, err := at.api.Run(s.t.Context(), s.sources[0].id, client.RunOptions{})
-	if wire.CodeOf(err) != wire.CodeConflict || !agenttest.IsFormat1Release(at.Binary) && !strings.Contains(err.Error(), string(old.Name)) {
-		s.t.Fatalf("a run while %s is not upgraded: got %v, want a conflict that names it", old.Name, err)
-	}
 }
 
 // pattern matches only the source. Unlike its name, it is accepted while the source is unmapped.

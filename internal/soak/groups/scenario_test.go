@@ -163,7 +163,7 @@ func (s *scenario) compare() (queued int64, err error) {
 		if !receives {
 			problems = append(problems, fmt.Errorf("%v: no cluster of %v has a queue", sub, sub.on))
 		}
-		problems = append(problems, sub.noteFailures(list.Events), sub.checkCounters(queues, !s.hasFormat1()))
+		problems = append(problems, sub.noteFailures(list.Events), sub.checkCounters(queues))
 	}
 	return queued, errors.Join(problems...)
 }

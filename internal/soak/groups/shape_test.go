@@ -1,11 +1,8 @@
 package groups
 
 import (
-	"context"
 	"fmt"
 	"slices"
-
-	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/clusterpool"
@@ -13,7 +10,7 @@ import (
 
 const maxLinks = 6
 
-// chainChanges are the steps of a chain that need data format 5.
+// chainChanges are the steps that change the shape of a chain.
 var chainChanges = []step{
 	{3, chainStep(func(s *scenario, _ *link) { s.ingestWithGaps() })},
 	{2, chainChange((*scenario).moveChainToOtherTag)},
@@ -147,15 +144,4 @@ func (s *scenario) removeLink(l *link) {
 
 func (c *chain) readersOf(stage *link) []*link {
 	return slices.DeleteFunc(slices.Clone(c.links), func(l *link) bool { return l.stage != stage })
-}
-
-// waitChainUpgraded waits until the stages of an older data format pass their gaps on.
-func (s *scenario) waitChainUpgraded() {
-	s.t.Helper()
-	for _, l := range s.chain.links[1:] {
-		s.onMaster(s.chain.origin.on[near], l.stage.String()+" knows its source", func(ctx context.Context, rdb *redis.Client) error {
-			return rdb.HGet(ctx, "framedb:subscriptions:"+string(l.stage.group.name), "to "+string(l.stage.reads)).Err()
-		})
-	}
-	s.catchUp()
 }

@@ -19,11 +19,10 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/framewrite"
 	"github.com/framedb/framedb/internal/frames/redismaster"
-	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
-// Steps that write frames. Agents of data format 1 cope with plainWrites.
+// Steps that write frames.
 var (
 	plainWrites = []step{
 		{10, writeStep(func(s *scenario, src *source) bool { s.writeDirectly(src, src.clusters()); return true })},
@@ -110,7 +109,7 @@ func (s *scenario) writeOddFields(src *source) bool {
 	return true
 }
 
-// writeAsRelease writes with the command of a release, which brings its own Lua library.
+// writeAsRelease writes with the command of the latest release, which brings its own Lua library.
 func (s *scenario) writeAsRelease(src *source) bool {
 	f := s.newFrame(src)
 	f.fields.Time = time.UnixMilli(1798201261000)
@@ -120,13 +119,12 @@ func (s *scenario) writeAsRelease(src *source) bool {
 		s.must(os.WriteFile(file, data, 0o600))
 		args = append(args, "--size", size, file)
 	}
-	release := s.oldWriters[f.key.Number%uint64(len(s.oldWriters))]
 	for tag := range src.on {
-		if out, err := s.command(pick(s, s.running()...), release, append(args, "--node-tag", string(tag))...).CombinedOutput(); err != nil {
+		if out, err := s.command(pick(s, s.running()...), s.release, append(args, "--node-tag", string(tag))...).CombinedOutput(); err != nil {
 			s.t.Fatalf("framedb %v: %v: %s", args, err, out)
 		}
 	}
-	s.written(src, f, "with "+filepath.Base(filepath.Dir(release)))
+	s.written(src, f, "with the release")
 	return true
 }
 
@@ -136,9 +134,6 @@ func (s *scenario) writePlainKeys(src *source) bool {
 		return false
 	}
 	f, mode := s.newFrame(src), pick(s, "at once", "count first", "count last")
-	if s.hasFormat1() {
-		mode = "at once"
-	}
 	if mode == "count first" { // the first size that arrives completes such a frame
 		delete(f.sizes, large)
 	}
@@ -240,9 +235,6 @@ func (s *scenario) ingest(src *source, at *node, promise ingest.Promise) {
 		}
 		return err
 	}))
-	if promise == ingest.Master && agenttest.IsFormat1Release(at.Binary) {
-		s.waitAnnounced(src, src.frames[len(src.frames)-1])
-	}
 }
 
 // waitSpool waits until an agent has stored all frames that it has accepted.

@@ -3,8 +3,6 @@ package buckets
 import (
 	"bytes"
 	"io"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 
@@ -87,68 +85,5 @@ func TestBucketStoreOutlastsARestart(t *testing.T) {
 	defer r.Close()
 	if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, noisetest.Bytes("a", noiseSize)) {
 		t.Errorf("got %d bytes and %v, want the %d that were put", len(got), err, noiseSize)
-	}
-}
-
-// releasedReader prints what a program gets from the object corpus/a.
-const releasedReader = `package main
-
-import (
-	"context"
-	"fmt"
-
-	"github.com/framedb/framedb/client"
-	"github.com/framedb/framedb/client/objects"
-)
-
-func main() {
-	c, err := client.New(client.Config{})
-	if err != nil {
-		panic(err)
-	}
-
-	store, err := c.Objects(context.Background(), "corpus")
-	if err == nil {
-		_, err = store.Get(context.Background(), "a", objects.GetOptions{})
-	}
-	fmt.Println(err)
-}
-`
-
-func TestBucketServesOrRefusesReleasedClients(t *testing.T) {
-	t.Parallel()
-	tree, command := agenttest.Format5Release(t)
-	a := startWithCorpus(t)
-	data := noisetest.Bytes("a", noiseSize)
-	file := filepath.Join(t.TempDir(), "a")
-	agenttest.Must(t, os.WriteFile(file, data, 0o600))
-	password := client.EnvPasswordFile + "=" + agenttest.File(t, a.Password())
-
-	run := func(env, program string, args ...string) []byte {
-		cmd := a.Command(t.Context(), program, args...)
-		cmd.Env = append(cmd.Env, env)
-		out, err := agenttest.Output(cmd)
-		agenttest.Must(t, err)
-		return out
-	}
-
-	source := filepath.Join(t.TempDir(), "reader.go")
-	agenttest.Must(t, os.WriteFile(source, []byte(releasedReader), 0o600))
-	program := filepath.Join(t.TempDir(), "reader")
-	build := exec.Command("go", "build", "-C", tree, "-o", program, source)
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	_, err := agenttest.Output(build)
-	agenttest.Must(t, err)
-
-	// With the deployment's password, a released client tries the database itself.
-	for env, refusal := range map[string]string{client.EnvPasswordFile + "=": "bucket", password: "password"} {
-		run(env, command, "object", "put", "corpus/a", file)
-		if got := run(env, command, "object", "get", "corpus/a", "-"); !bytes.Equal(got, data) {
-			t.Errorf("%s: the command got %d bytes, want the %d that it put", env, len(got), len(data))
-		}
-
-		if err := agenttest.ContainsAll(string(run(env, program)), refusal); err != nil {
-			t.Errorf("%s: the program: %v", env, err)
-		}
 	}
 }

@@ -6,9 +6,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -147,47 +144,4 @@ func TestLocalConnectionLeavesAFrozenAgent(t *testing.T) {
 	const mayBeLate = true
 	defer local.Signal(syscall.SIGCONT)
 	runOwners(t, store, mayBeLate, func() { agenttest.Must(t, local.Signal(syscall.SIGSTOP)) })
-}
-
-func TestLocalConnectionIsOptionalForBothSides(t *testing.T) {
-	t.Parallel()
-	_, released := agenttest.Release(t)
-	d := agenttest.NewDeployment(t, 1)
-	a := d.Agents[0]
-	a.Binary = released
-	d.StartReady()
-	a.Framedb("bucket create corpus", 0)
-
-	// The command is built on Go's client.
-	exchange := func(command string) {
-		t.Helper()
-		for n := range uint64(3) {
-			want, dir := versionOf("a", n), t.TempDir()
-			in, out := filepath.Join(dir, "in"), filepath.Join(dir, "out")
-			agenttest.Must(t, os.WriteFile(in, want, 0o600))
-
-			for _, line := range []string{"object put corpus/a " + in, "object get corpus/a " + out} {
-				_, err := agenttest.Output(a.Command(t.Context(), command, strings.Fields(line)...))
-				agenttest.Must(t, err)
-			}
-			if got, err := os.ReadFile(out); err != nil || !bytes.Equal(got, want) {
-				t.Errorf("%s: got %d bytes and %v, want %d", command, len(got), err, len(want))
-			}
-		}
-	}
-	exchange(agenttest.Binary())
-
-	a.MustStop()
-	a.Binary = agenttest.Binary()
-	d.StartReady()
-
-	exchange(released)
-	if got := a.Metric(upgrades); got != "" {
-		t.Errorf("got %s upgrades from the release's command, want none", got)
-	}
-
-	exchange(agenttest.Binary())
-	if a.Metric(upgrades) == "" {
-		t.Error("got no upgrade from the command")
-	}
 }

@@ -44,7 +44,7 @@ func TestUpgradeBringsBackABucketWhoseNodeHasAnotherTag(t *testing.T) {
 	t.Parallel()
 	d := agenttest.NewDeployment(t, 1, "FRAMEDB_NODE_TAG=former")
 	a := d.Agents[0]
-	_, a.Binary = agenttest.Release(t)
+	_, a.Binary = agenttest.ReleaseOf(t, 12)
 	a.StartReady()
 	a.Framedb("bucket create corpus", 0)
 	agenttest.Must(t, putCorpus(a, "a", noiseSize))

@@ -120,7 +120,7 @@ func TestRemovalByARestoredLogKeepsTheLaterBucket(t *testing.T) {
 // The database has no label, and its server does not start, so nothing shows whose it is.
 func TestRemovalSetsADatabaseAsideThatMayBeAnotherBuckets(t *testing.T) {
 	t.Parallel()
-	_, released := agenttest.Format6Release(t)
+	_, released := agenttest.ReleaseOf(t, 6)
 	a := startWithOutdatedLog(t, released)
 
 	a.KillServers()

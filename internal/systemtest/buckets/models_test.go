@@ -163,29 +163,3 @@ func (n threeNodes) checkMoves() {
 		n.Errorf("got %d bytes with %+v and %v, want the object with its type", len(got), info, err)
 	}
 }
-
-// The release has data format 12.
-func TestLargeObjectsWaitForAllAgents(t *testing.T) {
-	t.Parallel()
-	_, release := agenttest.Release(t)
-	d := agenttest.NewDeployment(t, 1, "FRAMEDB_NODE_TAG=site")
-	older := d.Agents[0]
-	older.Binary = release
-	d.StartReady()
-	newer := d.Add("newer")
-	newer.StartReady()
-
-	createCorpusOn(newer, `{"node": "n1"}`)
-	store, err := newer.Client().Objects(t.Context(), "corpus")
-	agenttest.Must(t, err)
-	_, err = store.Put(t.Context(), "model", strings.NewReader("a"), objects.PutOptions{Size: new(int64(objects.MaxSize + 1))})
-	wantRefusal(t, err, "objects above 10GiB", "the agents on n1")
-
-	// The older agent cannot link its file, so the object is copied.
-	agenttest.Must(t, putCorpus(newer, "a", noiseSize))
-	_, _, err = newer.Request(http.MethodPut, corpusObjects+"a", http.Header{wire.HeaderCopySource: {"corpus/a"}}, nil)
-	agenttest.Must(t, err)
-	agenttest.Must(t, checkCorpus(older, "a", noiseSize))
-
-	newer.Framedb("object warm corpus/a --node-tag site", 5, "newer 1", "n1: its agent is too old")
-}

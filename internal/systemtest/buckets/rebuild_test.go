@@ -132,7 +132,7 @@ func TestRebuildThatIsKilledIsNeverServedAndGoesOn(t *testing.T) {
 func TestRebuildOfAReleasedBucketWaitsForItsRecords(t *testing.T) {
 	t.Parallel()
 	a := agenttest.New(t)
-	_, a.Binary = agenttest.Format6Release(t)
+	_, a.Binary = agenttest.ReleaseOf(t, 6)
 	a.StartReady()
 	fillCorpus(a)
 

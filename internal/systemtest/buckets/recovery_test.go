@@ -45,7 +45,7 @@ func TestRecoveryFromLostDisks(t *testing.T) {
 // The release has put the database on the system disk, so it outlives the folder.
 func TestRecoveryOfAnOlderBucketFromALostDataDisk(t *testing.T) {
 	t.Parallel()
-	_, released := agenttest.Format6Release(t)
+	_, released := agenttest.ReleaseOf(t, 6)
 	s := newSite(t, released)
 
 	s.agent.LoseFolder(s.folder())

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/buckettest"
 	"github.com/framedb/framedb/internal/testkit/noisetest"
@@ -21,27 +23,17 @@ import (
 	"github.com/framedb/framedb/internal/testkit/s3test"
 )
 
-func putRow(a *agenttest.Agent, key objects.Key, data []byte, kind string) error {
-	store, err := a.Client().Objects(a.T.Context(), "corpus")
-	if err != nil {
-		return err
-	}
-	defer store.Close()
-
-	_, err = store.Put(a.T.Context(), key, bytes.NewReader(data), objects.PutOptions{User: map[string]string{"kind": kind}})
+func putRow(a *agenttest.Agent, key string, data []byte, kind string) error {
+	_, _, err := a.Request(http.MethodPut, corpusObjects+key, http.Header{wire.HeaderMetaPrefix + "Kind": {kind}}, bytes.NewReader(data))
 	return err
 }
 
 // putRows fills several pages of each table. It stores one object after the other, so the pages are always the same.
 func putRows(a *agenttest.Agent) {
 	a.T.Helper()
-	store, err := a.Client().Objects(a.T.Context(), "corpus")
-	agenttest.Must(a.T, err)
-	defer store.Close()
-
 	for i := range 200 {
-		text := fmt.Sprintf("row %03d %s", i, strings.Repeat("x", 400))
-		_, err := store.Put(a.T.Context(), objects.Key(fmt.Sprintf("rows/%03d", i)), strings.NewReader(text), objects.PutOptions{ContentType: "text/plain"})
+		path, text := fmt.Sprintf("%srows/%03d", corpusObjects, i), fmt.Sprintf("row %03d %s", i, strings.Repeat("x", 400))
+		_, _, err := a.Request(http.MethodPut, path, http.Header{"Content-Type": {"text/plain"}}, strings.NewReader(text))
 		agenttest.Must(a.T, err)
 	}
 }
@@ -99,11 +91,13 @@ func checkRepairInMariaDB(t *testing.T, released string) {
 	agenttest.Must(t, putRow(a, "rows/190", []byte("row"), "marked"))
 	a.Framedb("backup create corpus --name released", 0)
 	agenttest.Must(t, putRow(a, "later", []byte("in no backup"), "later"))
+
+	a.Deployment().Upgrade()
+	a.AwaitOutput("object stat corpus/later", 0)
 	want := readable(a)
 
 	a.MustStop()
 	buckettest.DamagePages(t, folderOfCorpus(a), "data_table", "row 100 ")
-	a.Binary = agenttest.Binary()
 	a.Env = append(a.Env, "TMPDIR=/nonexistent") // as in a pod, whose root is read-only
 	a.StartReady()
 	a.AwaitOutput("object stat corpus/rows/100", 1, "is damaged")

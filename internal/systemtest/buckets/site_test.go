@@ -208,7 +208,7 @@ func eachVersion(t *testing.T, test func(t *testing.T, binary string, isOlder bo
 	eachRelease(t, func(t *testing.T, binary string) { test(t, binary, false) })
 	t.Run("format6", func(t *testing.T) {
 		t.Parallel()
-		_, binary := agenttest.Format6Release(t)
+		_, binary := agenttest.ReleaseOf(t, 6)
 		test(t, binary, true)
 	})
 }
@@ -222,12 +222,12 @@ func eachRelease(t *testing.T, test func(t *testing.T, binary string)) {
 	})
 	t.Run("format11", func(t *testing.T) {
 		t.Parallel()
-		_, binary := agenttest.Format11Release(t)
+		_, binary := agenttest.ReleaseOf(t, 11)
 		test(t, binary)
 	})
 	t.Run("format7", func(t *testing.T) {
 		t.Parallel()
-		_, binary := agenttest.Format7Release(t)
+		_, binary := agenttest.ReleaseOf(t, 7)
 		test(t, binary)
 	})
 }

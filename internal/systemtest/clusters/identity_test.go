@@ -145,30 +145,18 @@ func TestStableAddressRefusesTheServersOfAnotherCluster(t *testing.T) {
 	}
 }
 
-// Until the last agent is upgraded, an agent may go back to a version whose servers would refuse the login.
-func TestLoginWaitsForTheLastAgentOfTheRelease(t *testing.T) {
-	_, release := agenttest.Format9Release(t)
+// The servers of data format 9 have no login for each other.
+func TestLoginIsAddedToTheClusterOfARelease(t *testing.T) {
+	_, release := agenttest.ReleaseOf(t, 9)
 	t.Parallel()
-	d := agenttest.NewDeployment(t, 1)
-	upgraded, last := d.Agents[0], d.Add("n2", "FRAMEDB_NODE_TAG=other")
-	upgraded.Binary, last.Binary = release, release
-	d.StartReady()
-	upgrade := func(a *agenttest.Agent) {
-		a.MustStop()
-		a.Binary = agenttest.Binary()
-		d.StartReady()
-	}
-	hasLogin := func() bool {
-		_, err := os.Stat(filepath.Join(upgraded.ClusterDir("alpha"), "login.json"))
-		return err == nil
-	}
+	a := agenttest.New(t)
+	a.Binary = release
+	a.StartReady()
+	a.Framedb("cluster create alpha --node-tag node-1 --replicas 1", 0)
 
-	upgrade(upgraded)
-	upgraded.Framedb("cluster create alpha --node-tag node-1 --replicas 1", 0)
-	if hasLogin() {
-		t.Error("got a login beside an agent of the release, want none")
-	}
-
-	upgrade(last)
-	polltest.Until(t, "the cluster gets its login", polltest.Holds(hasLogin))
+	a.Deployment().Upgrade()
+	polltest.Until(t, "the cluster gets its login", func() error {
+		_, err := os.Stat(filepath.Join(a.ClusterDir("alpha"), "login.json"))
+		return err
+	})
 }

@@ -14,7 +14,7 @@ import (
 func TestReplicaWaitWithANarrowTokenThroughAnUpgradeAndALostNode(t *testing.T) {
 	t.Parallel()
 	const token = "the-token-of-the-shop-is-narrow"
-	_, release := agenttest.Format9Release(t)
+	_, release := agenttest.ReleaseOf(t, 9)
 	tokens := agenttest.File(t, "shop writer "+token+" instances=orders")
 	d := agenttest.NewDeployment(t, 3, "FRAMEDB_NODE_TAG=site", "FRAMEDB_NARROW_TOKENS_FILE="+tokens,
 		"FRAMEDB_API_TOKENS_FILE="+agenttest.File(t, "operator admin the-token-of-the-operator"))
@@ -36,16 +36,9 @@ func TestReplicaWaitWithANarrowTokenThroughAnUpgradeAndALostNode(t *testing.T) {
 		}
 		return err
 	}
-	if err := put(1); !replicawait.IsUnconfirmed(err) || !strings.Contains(err.Error(), "upgrade the agent") {
-		t.Fatalf("got %v from the release, want the advice to upgrade", err)
-	}
 
-	for _, a := range d.Agents {
-		a.MustStop()
-		a.Binary = agenttest.Binary()
-		d.StartReady()
-		polltest.Eventually(t, func() error { return put(2) })
-	}
+	d.Upgrade()
+	polltest.Eventually(t, func() error { return put(2) })
 
 	d.Agents[2].PowerOff()
 	polltest.Eventually(t, func() error { return put(1) })

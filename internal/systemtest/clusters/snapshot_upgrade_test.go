@@ -12,7 +12,7 @@ import (
 func TestUpgradeDeletesTheSnapshotOfAFormerBackup(t *testing.T) {
 	t.Parallel()
 	a := agenttest.New(t)
-	_, a.Binary = agenttest.Release(t)
+	_, a.Binary = agenttest.ReleaseOf(t, 12)
 	a.StartReady()
 
 	snapshots := func() []string {

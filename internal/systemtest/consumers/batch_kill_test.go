@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/frames"
-	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
@@ -47,7 +46,7 @@ type job struct {
 func TestBatchFinishesAfterKills(t *testing.T) {
 	t.Parallel()
 	seed, _ := strconv.ParseUint(os.Getenv("FRAMEDB_TEST_SEED"), 10, 64)
-	fx := newFixture(t, 1, agenttest.Binary())
+	fx := newFixture(t, 1)
 	j := &job{batch: fx.batch(t, "docs", false), random: rand.New(rand.NewPCG(seed, 0)), probe: fx.camera(t, "probe")}
 	j.files = contents{"0-slow.txt": "slow"}
 	j.write(contents{"30-bad.txt": "bad"})

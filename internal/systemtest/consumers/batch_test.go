@@ -151,12 +151,9 @@ func fileOf(t *testing.T, meta []byte) string {
 func TestBatchSendsWhatIsNotDone(t *testing.T) {
 	tiertest.Gate(t)
 	t.Parallel()
-	fx := newFixture(t, 1, agenttest.Binary())
+	fx := newFixture(t, 1)
 	for name, test := range map[string]func(*batch){
-		"files": batchOfFiles, "local": batchWithoutResume, "objects": batchOfObjects,
-		"released": batchOfWriter(agenttest.Release), "format11": batchOfWriter(agenttest.Format11Release),
-		"format7": batchOfWriter(agenttest.Format7Release), "format6": batchOfWriter(agenttest.Format6Release),
-		"format5": batchOfWriter(agenttest.Format5Release), "format4": batchOfWriter(agenttest.Format4Release),
+		"files": batchOfFiles, "local": batchWithoutResume, "objects": batchOfObjects, "released": batchOfRelease,
 	} {
 		t.Run(name, func(t *testing.T) { test(fx.batch(t, name, name == "local")) })
 	}
@@ -203,29 +200,16 @@ func batchOfObjects(b *batch) {
 	b.deliver(args, put(contents{"a.txt": "two", "b.txt": "bad", "new.txt": "new"}), 1, "1 of 4 files finished")
 }
 
-// batchOfWriter resumes from the progress file of a release.
-func batchOfWriter(release func(testing.TB) (tree, binary string)) func(*batch) {
-	return func(b *batch) {
-		const args = "--resume progress.json corpus"
-		picture := string(picturetest.JPEG(8, 8))
-		b.write(contents{"a.jpg": picture})
-		_, b.binary = release(b.t)
-		b.deliver(args, contents{"a.jpg": picture}, 0)
+// batchOfRelease resumes from the progress file of the latest release.
+func batchOfRelease(b *batch) {
+	const args = "--resume progress.json corpus"
+	picture := string(picturetest.JPEG(8, 8))
+	b.write(contents{"a.jpg": picture})
+	_, b.binary = agenttest.Release(b.t)
+	b.deliver(args, contents{"a.jpg": picture}, 0)
 
-		b.binary = agenttest.Binary()
-		b.deliver(args, nil, 0, "all files are finished")
-		b.write(contents{"b.jpg": picture})
-		b.deliver(args, contents{"b.jpg": picture}, 0)
-	}
-}
-
-func TestBatchResumesAtAReleasedAgent(t *testing.T) {
-	t.Parallel()
-	_, released := agenttest.Format4Release(t)
-	b := newFixture(t, 1, released).batch(t, "docs", false)
-
-	for _, files := range []contents{{"b": "one", "c": "two"}, {"a": "new"}} {
-		b.write(files)
-		b.deliver("--format data --window 1000 --resume progress.json corpus", files, 0)
-	}
+	b.binary = agenttest.Binary()
+	b.deliver(args, nil, 0, "all files are finished")
+	b.write(contents{"b.jpg": picture})
+	b.deliver(args, contents{"b.jpg": picture}, 0)
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/soaktest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
@@ -24,7 +23,7 @@ type networkCamera struct {
 }
 
 func newNetworkCamera(t *testing.T) *networkCamera {
-	c := &networkCamera{fixture: newFixture(t, 3, agenttest.Binary()), t: t, server: videotest.NewCamera(t, videotest.Spec{Frames: 3000, FPS: 5}, ""), last: -1}
+	c := &networkCamera{fixture: newFixture(t, 3), t: t, server: videotest.NewCamera(t, videotest.Spec{Frames: 3000, FPS: 5}, ""), last: -1}
 	c.api = c.connect(t, "node-0:80", "node-1:80", "node-2:80")
 	_, err := c.api.CreateCluster(t.Context(), wire.CreateCluster{Name: "any", ClusterSpec: wire.ClusterSpec{NodeTag: "any", Replicas: 1, Quorum: 1}}, polltest.Timeout)
 	must(t, err)

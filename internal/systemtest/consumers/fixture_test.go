@@ -20,10 +20,10 @@ type fixture struct {
 	db     *client.FrameDB
 }
 
-func newFixture(t *testing.T, agents int, binary string) *fixture {
+func newFixture(t *testing.T, agents int) *fixture {
 	d := agenttest.NewDeployment(t, agents, agenttest.QuickSpill)
 	for i, a := range d.Agents {
-		a.Name, a.Binary = wire.NodeName(fmt.Sprint("node-", i)), binary
+		a.Name = wire.NodeName(fmt.Sprint("node-", i))
 		a.Env = []string{fmt.Sprint("FRAMEDB_NODE_TAG=any,tag-", i)}
 	}
 	d.StartReady()

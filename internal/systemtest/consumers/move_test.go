@@ -14,7 +14,6 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
@@ -34,7 +33,7 @@ func at(node wire.NodeName) func(wire.Group) bool {
 // The steps share a deployment. Each logs how long it took; docs/reference/benchmarks.md has those times.
 func TestConsumerChangesAgents(t *testing.T) {
 	t.Parallel()
-	fx := newFixture(t, 3, agenttest.Binary())
+	fx := newFixture(t, 3)
 	addrs := []string{fx.agents[0].SocketAddr(), "node-1:80", "node-2:80"}
 	remote := fx.connect(t, addrs[1:]...)
 	t.Run("rolling restart", func(t *testing.T) { rollingRestartMissesNothing(t, fx.camera(t, "rolling"), fx.connect(t, addrs...)) })

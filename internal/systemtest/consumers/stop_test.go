@@ -28,7 +28,7 @@ import (
 
 func TestConsumerStopsWithoutLosingFrames(t *testing.T) {
 	t.Parallel()
-	fx := newFixture(t, 1, agenttest.Binary())
+	fx := newFixture(t, 1)
 	for name, test := range map[string]func(*testing.T, *camera){
 		"canceled": canceledContextCostsNoFrame, "sigterm": sigtermCostsNoFrame, "closed": closeAfterAnErrorCounts, "outage": shortOutageCostsNoFrame,
 		"idle": endedLoopFreesItsSources, "groupless": agentWithoutGroupsIsSkipped, "viewer": slowViewerGetsNewFrames,
@@ -38,23 +38,6 @@ func TestConsumerStopsWithoutLosingFrames(t *testing.T) {
 			test(t, fx.camera(t, name))
 		})
 	}
-}
-
-// An agent of data format 1 ignores why frames are returned.
-func TestConsumerWorksWithOlderAgent(t *testing.T) {
-	t.Parallel()
-	_, release := agenttest.Format1Release(t)
-	fx := newFixture(t, 1, release)
-	shortOutageCostsNoFrame(t, fx.camera(t, "outage"))
-
-	cam := fx.camera(t, "canceled")
-	cam.write(1)
-	ctx, cancel := context.WithCancel(t.Context())
-	consumer := cam.consume(ctx, fx.db.Client(), false)
-	cam.next(consumer, 1)
-	cancel()
-	consumer.Close()
-	cam.next(cam.consume(t.Context(), fx.db.Client(), false), 1)
 }
 
 func canceledContextCostsNoFrame(t *testing.T, cam *camera) {

@@ -134,18 +134,3 @@ func TestCopiesRefuseWhatCannotBeMet(t *testing.T) {
 		return err == nil && len(all) == 0
 	}))
 }
-
-func TestCopiesWaitForTheUpgradeOfAllAgents(t *testing.T) {
-	_, release := agenttest.Release(t)
-	t.Parallel()
-	s := newSite(t, 3)
-	s.Agents[2].Binary = release
-	s.StartReady()
-
-	// The older agent would drop the field, and apply the rest.
-	a := s.Agents[0]
-	a.Framedb("storage create single --external 127.0.0.1:1 --copies 1 --wait 1ms", 5)
-	for _, line := range []string{"storage create rows --node-tag site --copies 3", "storage update single --copies -1 --size 20Gi"} {
-		a.Framedb(line, 4, "first upgrade, start or remove the agents on n3")
-	}
-}

@@ -16,7 +16,7 @@ trap '"${as_root[@]}" rm -rf --one-file-system "$work"' EXIT
 chmod 755 "$work"
 
 # The tests of upgrades follow the manual's steps from format 5, whose package and compose.yaml differ from today's.
-commit=$(sed -nE 's/.*format5Release += "([0-9a-f]+)".*/\1/p' internal/testkit/agenttest/release.go)
+commit=$(sed -nE 's/^\s+5: +"([0-9a-f]+)".*/\1/p' internal/testkit/agenttest/release.go)
 release=$cache/release-$commit
 if [ ! -e "$release" ]; then
   rm -rf "$release.new"

@@ -119,18 +119,18 @@ func awaitReadiness(t *testing.T, n labNode, reason *regexp.Regexp) (match strin
 	return match
 }
 
-func TestUpgradeLosesNoWrite(t *testing.T) { checkUpgradeKeepsWrites(t) }
+func TestUpgradeLosesNoWrite(t *testing.T) { checkUpgradeKeepsWrites(t, false) }
 
 // Data format 7 has no record of its deployment. run.sh chooses that release by the test's name.
-func TestUpgradeFromFormat7RecordsTheDeployment(t *testing.T) { checkUpgradeKeepsWrites(t) }
+func TestUpgradeFromFormat7RecordsTheDeployment(t *testing.T) { checkUpgradeKeepsWrites(t, true) }
 
-func checkUpgradeKeepsWrites(t *testing.T) {
+// replacesPods is for a release whose pods do not name their cluster.
+func checkUpgradeKeepsWrites(t *testing.T, replacesPods bool) {
 	must(t, "label", "nodes", "--all", "framedb="+tag)
 	createAgentsNamespace(t)
 	rollOut(t, "install", os.Getenv("E2E_RELEASE")+"/deploy/helm/framedb", "--set", "image=localhost/framedb:release,"+labValues)
 	id := awaitDeployment(t, 1, 2, 3)
 
-	// The pods of these releases do not name their cluster, so the upgrade replaces them.
 	sizes := map[string]int{"cameras": 3, "single": 1}
 	before, checks := map[string]map[string]bool{}, map[string]func(){}
 	for name, members := range sizes {
@@ -140,14 +140,25 @@ func checkUpgradeKeepsWrites(t *testing.T) {
 		checks[name] = keepWriting(t, name)
 	}
 
-	rollOut(t, "upgrade", chart, "--reuse-values", "--set", agentImage)
+	upgradeRelease(t, "--reuse-values", "--set", agentImage)
 	awaitRecord(t)
 	for name, members := range sizes {
-		awaitNewPods(t, name, members, before[name])
+		if replacesPods {
+			awaitNewPods(t, name, members, before[name])
+		}
+		eventually(t, 8*time.Minute, name+" is ready", ready(name, members))
 		checks[name]()
 	}
 
 	if got := awaitDeployment(t, 1, 2, 3); got != id {
 		t.Errorf("got the deployment %s, want %s", got, id)
 	}
+}
+
+// upgradeRelease upgrades the chart of a release. Old and new agents never run side by side, so it replaces all pods at once.
+func upgradeRelease(t *testing.T, flags ...string) {
+	t.Helper()
+	output(t, "helm", append([]string{"upgrade", "framedb", chart, "--namespace", namespace}, flags...)...)
+	must(t, "-n", namespace, "delete", "pods", "-l", "app=framedb-agent")
+	awaitAgents(t)
 }

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# release.sh NAME DIR puts a release into DIR: its chart as deploy/helm, and its agent as the image DIR/image.tar.
-# NAME is "latest", or one such as "format7".
+# release.sh FORMAT DIR puts a release into DIR: its chart as deploy/helm, and its agent as the image DIR/image.tar.
+# FORMAT is "latest", or the number of an older data format.
 set -euo pipefail
-name=$1 out=$2
+format=$1 out=$2
 cd "$(dirname "$0")/../../.."
-commit=$(sed -n 's/.*'"$name"'Release *= "\(.*\)".*/\1/p' internal/testkit/agenttest/release.go)
+commit=$(sed -nE 's/^(const '"$format"'Release =|\s+'"$format"':) +"([0-9a-f]+)".*/\2/p' internal/testkit/agenttest/release.go)
 
 mkdir "$out"
 git archive "$commit" | tar -x -C "$out"

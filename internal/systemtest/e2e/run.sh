@@ -70,7 +70,7 @@ if [ -n "${E2E_SLOW:-}" ]; then
     if [ "$test" = TestBucketsOutliveTheirAgents ]; then disk=2G; fi # it fills one
 
     release=latest
-    if [[ $test = *Format7* ]]; then release=format7; fi
+    if [[ $test = *Format7* ]]; then release=7; fi
     export E2E_RELEASE=$work/release-$release
     [ -d "$E2E_RELEASE" ] || ./release.sh $release "$E2E_RELEASE" >&2
 

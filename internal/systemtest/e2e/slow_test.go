@@ -175,7 +175,13 @@ func (d *deployment) upgrade(t *testing.T) {
 	mustAPI(t, "POST", "/v1/buckets?wait=1s", `{"name": "on-tidb", "node": "node3", "engine": "tidb"}`)
 	waitForPhase(t, "on-tidb", "creating", "TiDB Operator has not looked at its PDGroup yet")
 
-	d.putDuring(t, []wire.FrameDBID{"old"}, func() { rollOut(t, "upgrade", chart, "--reuse-values", "--set", agentImage) })
+	stored := noise(0, 130<<10)
+	inPod(t, "node3", "object put old/released -", stored)
+	upgradeRelease(t, "--reuse-values", "--set", agentImage)
+	if got := mustAPI(t, "GET", "/v1/framedbs/old/objects/released", ""); !bytes.Equal(got, stored) {
+		t.Errorf("got %d other bytes, want the %d that the release has stored", len(got), len(stored))
+	}
+
 	eventually(t, time.Minute, "the reused memory limit has no room for a database", func() error {
 		if _, err := tryInPod("node1", "bucket create corpus", nil); err == nil || !strings.Contains(err.Error(), "resources.limits.memory") {
 			return fmt.Errorf("got %v", err)

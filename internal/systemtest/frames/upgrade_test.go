@@ -11,15 +11,15 @@ import (
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
-// upgradeFixture is an agent of the latest release, whose cluster "c" has the source "cam".
+// upgradeFixture is an agent of a release, whose cluster "c" has the source "cam".
 type upgradeFixture struct {
 	*agenttest.Agent
 	release string
 	rdb     *redis.Client
 }
 
-func newUpgradeFixture(t *testing.T) upgradeFixture {
-	_, release := agenttest.Release(t)
+func newUpgradeFixture(t *testing.T, format int) upgradeFixture {
+	_, release := agenttest.ReleaseOf(t, format)
 	t.Parallel()
 	a := agenttest.New(t)
 	a.Binary = release
@@ -60,7 +60,7 @@ func (fx upgradeFixture) runRelease(line string) {
 
 // A full Redis refuses to load a newer Lua library.
 func TestUpgradeOfAFullClusterKeepsTokensAndLeases(t *testing.T) {
-	fx := newUpgradeFixture(t)
+	fx := newUpgradeFixture(t, agenttest.LatestFormat)
 	const count, data = "ref__cam?0?0__1", "cam?0?0__1__8x8"
 	const batch = `{"token": "once", "decrements": [{"key": "` + count + `", "by": 1}]}`
 
@@ -85,7 +85,7 @@ func TestUpgradeOfAFullClusterKeepsTokensAndLeases(t *testing.T) {
 }
 
 func TestUpgradeResumesAStreamAndReportsItsDeadLetters(t *testing.T) {
-	fx := newUpgradeFixture(t)
+	fx := newUpgradeFixture(t, 12)
 	addImages := func(from, to int) {
 		for n := from; n < to; n++ {
 			fx.do("XADD", "q", "*", "frame", uniqueJPEG(n))

@@ -11,8 +11,7 @@ import (
 // An agent of data format 7 has the bucket and the files. The other node reads them through it, and keeps copies.
 func TestJobFollowsTheBytesOnTwoNodesAfterAnUpgrade(t *testing.T) {
 	t.Parallel()
-	_, released := agenttest.Format7Release(t)
-	current := agenttest.Binary()
+	_, released := agenttest.ReleaseOf(t, 7)
 
 	origin := linktest.NewOrigin(t)
 	twins := map[string]string{"old/a": strings.Repeat("a", 200_000), "old/b": strings.Repeat("b", 200_000)}
@@ -20,38 +19,43 @@ func TestJobFollowsTheBytesOnTwoNodesAfterAnUpgrade(t *testing.T) {
 	origin.Write("new/c", "c")
 
 	d := agenttest.NewDeployment(t, 1, "FRAMEDB_NODE_TAG=site", "FRAMEDB_ORIGINS="+origin.Path)
-	home, other := d.Agents[0], d.Add("other")
+	home := d.Agents[0]
 	home.Binary = released
 	d.StartReady()
 
 	home.AwaitOutput("bucket create corpus --node n1", 0, "ready")
 	home.AwaitOutput("bucket link corpus/old/ "+origin.Join("old")+" --node n1", 0)
-	agenttest.Must(t, d.CatchUp())
-	wantOutput(home, released, "job run corpus/old/ before -- head -c1 {}", "before 2 0 0 2")
-
-	t.Log("both versions scan and store in one bucket")
-	other.Framedb("job results corpus before", 0, "old/a", "old/b")
-	other.Framedb("bucket link corpus/new/ "+origin.Join("new")+" --node other", 0, "shows 1 file")
 	origin.Write("old/small", "s")
-	wantOutput(other, current, "job run corpus/old/ before -- head -c1 {}", "before 3 0 0 1")
-	wantOutput(other, current, "job run corpus/new/ near -- cat", "near 1 0 0 1")
-	wantOutput(other, current, "job run corpus copy --after near --source -- cat {source}", "first upgrade, start or remove the agents on n1")
+	home.Framedb("job run corpus/old/ before -- head -c1 {}", 0, "before 3 0 0 3")
 
 	home.Kill()
-	home.Binary = current
-	home.StartReady()
+	other := d.Add("other")
+	d.Upgrade()
+
+	other.AwaitOutput("job results corpus before", 0, "old/a", "old/b")
+	other.Framedb("bucket link corpus/new/ "+origin.Join("new")+" --node other", 0, "shows 1 file")
+	wantOutput(other, "job run corpus/new/ near -- cat", "near 1 0 0 1")
 	other.AwaitOutput("job run corpus copy --after near --source -- cat {source}", 0)
 
 	t.Log("the first scan that sees ctimes costs the released results nothing")
-	wantOutput(other, current, "job run corpus/old/ before -- head -c1 {}", "before 3 0 0 0")
+	wantOutput(other, "job run corpus/old/ before -- head -c1 {}", "before 3 0 0 0")
 
 	const run = "job run corpus/old/ first --content-type text/plain -- head -c1 {}"
-	wantOutput(other, current, run, "first 3 0 0 3")
+	wantOutput(other, run, "first 3 0 0 3")
 	origin.Swap("old/a", "old/b")
-	wantOutput(other, current, run, "first 3 0 0 2")
+	wantOutput(other, run, "first 3 0 0 2")
 	home.Framedb("job results corpus first", 0, `{"key":"old/a","value":"b"}`, `{"key":"old/b","value":"a"}`)
 
 	origin.WriteAll(map[string]string{"old/a": twins["old/b"], "old/b": twins["old/a"]})
-	wantOutput(other, current, run, "first 3 0 0 0 kept the results of 2 files")
-	wantOutput(other, current, "job run corpus/old/ before -- head -c1 {}", "before 3 0 0 2")
+	wantOutput(other, run, "first 3 0 0 0 kept the results of 2 files")
+	wantOutput(other, "job run corpus/old/ before -- head -c1 {}", "before 3 0 0 2")
+}
+
+// wantOutput runs a command line in a process of its own.
+func wantOutput(a *agenttest.Agent, line, want string) {
+	a.T.Helper()
+	out, _ := a.Command(a.T.Context(), agenttest.Binary(), strings.Fields(line)...).CombinedOutput()
+	if !strings.Contains(strings.Join(strings.Fields(string(out)), " "), want) {
+		a.T.Errorf("%s at %s: got %q, want %q", line, a.Name, out, want)
+	}
 }

@@ -10,17 +10,7 @@ import (
 
 func TestCheckpointsOfTheReleaseCountWithoutAWarning(t *testing.T) {
 	t.Parallel()
-	tree, binary := agenttest.Release(t)
-	checkReleasedCheckpoints(t, tree, binary)
-}
-
-func TestCheckpointsOfFormat11CountWithoutAWarning(t *testing.T) {
-	t.Parallel()
-	tree, binary := agenttest.Format11Release(t)
-	checkReleasedCheckpoints(t, tree, binary)
-}
-
-func checkReleasedCheckpoints(t *testing.T, releasedTree, released string) {
+	releasedTree, released := agenttest.Release(t)
 	d := agenttest.NewDeployment(t, 1, "FRAMEDB_NODE_TAG=site")
 	a := d.Agents[0]
 	a.Binary = released

@@ -48,7 +48,7 @@ func TestJobDownloadsEachObjectOfAnotherNodeOnce(t *testing.T) {
 		// Four ask for the file's state: before the call, before and after its checksum, and before its result is stored.
 		{"linked", "/linked-file", 5},
 	} {
-		wantOutput(other, agenttest.Binary(), "job run corpus/"+c.folder+"/ "+c.folder+" -- tail -c1", c.folder+" 3 0 0 3")
+		wantOutput(other, "job run corpus/"+c.folder+"/ "+c.folder+" -- tail -c1", c.folder+" 3 0 0 3")
 		if got := requestsTo(home, c.route); got == 0 || got > c.perObject*count {
 			t.Errorf("got %d requests for %d %s objects, want at most %d for each", got, count, c.folder, c.perObject)
 		}

@@ -131,5 +131,5 @@ func TestJobResultsWarnOfSeveralFunctions(t *testing.T) {
 
 	a.Framedb("job run corpus/files/ mixed --limit 1 -- cat", 0)
 	a.Framedb("job run corpus/files/ mixed -- wc", 0)
-	wantOutput(a, agenttest.Binary(), "job results corpus mixed", "warning: the results come from several functions")
+	wantOutput(a, "job results corpus mixed", "warning: the results come from several functions")
 }

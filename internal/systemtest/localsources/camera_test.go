@@ -265,11 +265,11 @@ func (c *camera) readers(at *node) map[string]func(key string) ([]byte, error) {
 		},
 		"HTTP": func(key string) ([]byte, error) { return at.db.Client().ReadFrame(ctx, c.source, "", key) },
 		"frame get": func(key string) ([]byte, error) {
-			data, err := current().command(c.t, at, "frame", "get", string(c.source), key)
+			data, err := at.command(c.t, "frame", "get", string(c.source), key)
 			return data, missingIf("exit status 3", err)
 		},
 		"Python": func(key string) ([]byte, error) {
-			data, err := current().python(c.t, at, "out.write(db.get(args[0]).data)", key)
+			data, err := at.python(c.t, "out.write(db.get(args[0]).data)", key)
 			return data, missingIf("NotFoundError", err)
 		},
 	}

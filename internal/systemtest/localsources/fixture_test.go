@@ -3,7 +3,6 @@ package localsources
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"strconv"
 	"testing"
 
@@ -114,17 +113,12 @@ func (n *node) run(t *testing.T, env string, line ...string) ([]byte, error) {
 	return agenttest.Output(cmd)
 }
 
-// clients are the programs of one version.
-type clients struct{ tree, binary string }
-
-func current() clients { return clients{"../../..", agenttest.Binary()} }
-
-func (c clients) command(t *testing.T, at *node, args ...string) ([]byte, error) {
-	return at.run(t, "", append([]string{c.binary}, args...)...)
+func (n *node) command(t *testing.T, args ...string) ([]byte, error) {
+	return n.run(t, "", append([]string{agenttest.Binary()}, args...)...)
 }
 
 // python runs a script that has the variables args, db and out.
-func (c clients) python(t *testing.T, at *node, script string, args ...string) ([]byte, error) {
+func (n *node) python(t *testing.T, script string, args ...string) ([]byte, error) {
 	const start = "import framedb, sys\nargs, db, out = sys.argv[1:], framedb.connect(retry_for=120), sys.stdout.buffer\n"
-	return at.run(t, "PYTHONPATH="+filepath.Join(c.tree, "client/python/src"), append([]string{"python3", "-B", "-c", start + script}, args...)...)
+	return n.run(t, "PYTHONPATH="+agenttest.RepoPath(t, "client/python/src"), append([]string{"python3", "-B", "-c", start + script}, args...)...)
 }

@@ -21,7 +21,6 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
@@ -37,7 +36,7 @@ func TestLocalSourceOnTwoNodes(t *testing.T) {
 	t.Parallel()
 	p := newPair(t)
 	for name, test := range map[string]func(*testing.T){
-		"Readers": p.testReaders, "Release": p.testRelease, "Remapping": p.testRemapping, "Failover": p.testFailover,
+		"Readers": p.testReaders, "Remapping": p.testRemapping, "Failover": p.testFailover,
 		"SecondSize": p.testSecondSize, "ReusedName": p.testReusedName,
 	} {
 		t.Run(name, func(t *testing.T) { t.Parallel(); test(t) })
@@ -62,46 +61,6 @@ func (p pair) testReaders(t *testing.T) {
 	c.drain(c.consume(p.other))
 	c.balance()
 	c.wantByKey(p.other, f.key(), nil)
-}
-
-// The clients of data format 1 know no descriptors.
-func (p pair) testRelease(t *testing.T) {
-	var old clients
-	old.tree, old.binary = agenttest.Format1Release(t)
-	c := p.home.camera(t, isLocal, small)
-	source := string(c.source)
-	for _, at := range []*node{p.home, p.other} {
-		at.catchUp(t, p.home)
-		// consumes checks that a program gets all waiting frames, whose number is its argument.
-		consumes := func(name string, run func(count string) ([]byte, error)) {
-			c.writeLocal(direct)
-			var want []byte
-			for _, f := range c.waiting {
-				want = append(want, f.data...)
-			}
-			if got, err := run(fmt.Sprint(len(c.waiting))); err != nil || !bytes.Equal(got, want) {
-				t.Fatalf("the %s consumer at %s gets %.40q, %v", name, at.name, got, err)
-			}
-			c.acknowledged, c.waiting = c.acknowledged+int64(len(c.waiting)), nil
-		}
-		key := c.writeLocal(direct).key()
-		if got, err := old.command(t, at, "frame", "get", source, key); len(got) > 0 || !strings.Contains(fmt.Sprint(err), "exit status 3") {
-			t.Errorf("frame get gives %.40q, %v", got, err)
-		}
-		if got, err := old.python(t, at, "out.write(db.get(args[0]).data)", key); len(got) > 0 || !strings.Contains(fmt.Sprint(err), "NotFoundError") {
-			t.Errorf("Python gets %.40q, %v", got, err)
-		}
-		consumes("Go", func(count string) ([]byte, error) {
-			return old.command(t, at, "consume", source, "--group", source, "--keep-last", "1000", "--count", count)
-		})
-		consumes("Python", func(count string) ([]byte, error) {
-			return old.python(t, at, `with db.consume(args[0], group=args[0], keep_last=1000, auto_ack=False) as frames:
-    for _, frame in zip(range(int(args[1])), frames):
-        out.write(frame.data)
-        frame.ack()`, source, count)
-		})
-	}
-	c.balance()
 }
 
 func (p pair) testRemapping(t *testing.T) {

@@ -18,7 +18,6 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/groupstore"
-	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
@@ -252,7 +251,7 @@ func (p pair) testStageSkip(t *testing.T) {
 		t.Errorf("the notes are %q", notes)
 	}
 	polltest.Until(t, "a finding", func() error {
-		out, _ := current().command(t, p.home, "status")
+		out, _ := p.home.command(t, "status")
 		if !strings.Contains(string(out), "the stage "+string(c.stage("a"))+" skips") {
 			return errors.New(string(out))
 		}
@@ -319,44 +318,5 @@ func TestStageNeedsAWritersTokenForItsSources(t *testing.T) {
 		if api.Close(); !strings.Contains(fmt.Sprint(err), want) || err != nil && !errors.Is(err, wire.ErrForbidden) {
 			t.Errorf("%s: got %v, want %s", token, err, want)
 		}
-	}
-}
-
-func TestStageWaitsForAllAgents(t *testing.T) {
-	t.Parallel()
-	_, release := agenttest.Format3Release(t)
-	home := newNode(t, "home", nil)
-	c := home.origin(t, "home", notLocal)
-	old := home.deployment.Add("older")
-	old.Binary = release
-	old.StartReady()
-	atOld := old.Client()
-	in := client.Consume{Sources: []string{string(c.source)}, Group: "d", Forward: true}
-	_, consuming := home.db.Consume(t.Context(), in)
-	_, creating := home.db.Client().CreateGroup(t.Context(), wire.CreateGroup{Name: "d", Sources: in.Sources, Forward: true})
-	for _, err := range []error{consuming, creating} {
-		if !errors.Is(err, wire.ErrConflict) || !strings.Contains(err.Error(), "older") {
-			t.Errorf("got %v, want the name of the older agent", err)
-		}
-	}
-	if _, err := atOld.Consume(t.Context(), client.Consume{Sources: in.Sources, Group: "e", Forward: true}); !errors.Is(err, wire.ErrConflict) {
-		t.Errorf("at the older agent: got %v, want a conflict", err)
-	}
-	if g, err := atOld.Group(t.Context(), "e"); !errors.Is(err, wire.ErrNotFound) {
-		t.Errorf("got %+v, %v, want no group after the refusal", g, err)
-	}
-	must(t, old.Stop())
-	old.Binary = agenttest.Binary()
-	old.StartReady()
-	var stage *client.Consumer
-	polltest.Until(t, "the stage begins", func() (err error) {
-		stage, err = home.db.Consume(t.Context(), in)
-		return err
-	})
-	defer stage.Close()
-	f := c.write(direct)
-	c.pass(stage, map[string]string{"large": strings.Repeat("x", 10_000)}, f)
-	if got, err := (clients{binary: release}).command(t, home, "consume", "d.*", "--last", "1", "--count", "1"); !bytes.Equal(got, f.data) {
-		t.Errorf("a released client got %.40q, %v", got, err)
 	}
 }

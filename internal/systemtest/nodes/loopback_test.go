@@ -50,7 +50,7 @@ func TestBucketDatabasesListenOnLoopbackUntilASecondNodeJoins(t *testing.T) {
 	d := agenttest.NewDeployment(t, 1, "FRAMEDB_NODE_TAG=site")
 	first := d.Agents[0]
 	first.Host, first.Prefix, first.ViaSocket, first.AsPackaged = outer, lab.On(1), true, true
-	_, first.Binary = agenttest.Format7Release(t) // its databases listen on the node's address
+	_, first.Binary = agenttest.ReleaseOf(t, 7) // its databases listen on the node's address
 	first.StartReady()
 	first.Framedb("bucket create older", 0)
 	first.Framedb("object put older/note "+agenttest.File(t, "on disk"), 0)

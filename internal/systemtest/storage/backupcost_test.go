@@ -46,7 +46,7 @@ func BenchmarkBackup(b *testing.B) {
 		agenttest.Must(b, os.WriteFile(filepath.Join(files, fmt.Sprintf("%06d.json", i)), []byte(result), 0o600))
 	}
 
-	_, released := agenttest.Format7Release(b) // its backups have no packs
+	_, released := agenttest.ReleaseOf(b, 7) // its backups have no packs
 	b.Run("format7/10000", func(b *testing.B) { measureBackup(b, released, files, 1) })
 	b.Run("current/10000", func(b *testing.B) { measureBackup(b, agenttest.Binary(), files, 1) })
 	b.Run("format7/200000", func(b *testing.B) { measureBackup(b, released, files, 20) })

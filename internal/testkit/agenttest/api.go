@@ -86,6 +86,26 @@ func (a *Agent) Request(method, path string, header http.Header, body io.Reader)
 	return res, data, err
 }
 
+// Ask sends a request to the unix socket, and decodes the JSON of its answer. It works with the agent of any release.
+func (a *Agent) Ask(method, path, body string, answer any) error {
+	req, err := http.NewRequest(method, "http://localhost"+path, strings.NewReader(body))
+	if err != nil {
+		return err
+	}
+
+	res, err := a.SocketHTTP().Do(req)
+	if err != nil {
+		return err
+	}
+	defer res.Body.Close()
+
+	if res.StatusCode >= 300 {
+		text, _ := io.ReadAll(res.Body)
+		return fmt.Errorf("%s %s: %s: %s", method, path, res.Status, text)
+	}
+	return json.NewDecoder(res.Body).Decode(answer)
+}
+
 // Call sends JSON text, and returns the status and the decoded answer.
 func (a *Agent) Call(method, path, body string) (int, map[string]any) {
 	a.T.Helper()

@@ -13,8 +13,14 @@ import (
 )
 
 // Execute runs a framedb command with the agent's socket, and returns its output and its exit code.
-// It runs in the test's process, which is cheap enough for polling.
+// It runs in the test's process, which is cheap enough for polling. The agent of a release gets that release's command.
 func (a *Agent) Execute(ctx context.Context, args ...string) (string, int) {
+	if a.isRelease() {
+		cmd := a.Command(ctx, a.Binary, args...)
+		out, _ := cmd.CombinedOutput()
+		return string(out), cmd.ProcessState.ExitCode()
+	}
+
 	var out Log
 	root := cli.NewRoot("test")
 	root.SetIn(strings.NewReader(""))

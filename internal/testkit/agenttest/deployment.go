@@ -2,11 +2,11 @@ package agenttest
 
 import (
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/proctest"
@@ -154,15 +154,9 @@ func (d *Deployment) CatchUp() error {
 
 // waitForStatus waits until the agent's status passes a check.
 func (a *Agent) waitForStatus(check func(wire.Status) error) error {
-	api, err := client.New(Config(a))
-	if err != nil {
-		return err
-	}
-	defer api.Close()
-
 	return polltest.Try(polltest.Timeout, func() error {
-		status, err := api.Status(a.T.Context())
-		if err != nil {
+		var status wire.Status
+		if err := a.Ask(http.MethodGet, "/v1/status", "", &status); err != nil {
 			return err
 		}
 		return check(status)

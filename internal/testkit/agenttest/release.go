@@ -4,24 +4,35 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
-// The commits whose agents and clients must work with those under test.
-const (
-	latestRelease   = "e25fa42d"
-	format11Release = "b23fe76c" // the last one without stamps in the data of clusters
-	format9Release  = "15408590" // the last one without checkpoints, and without a login between the servers on one node
-	format7Release  = "784e3b9b" // the last one without SQLite, the claims of folders, packs in backups, and row jobs
-	format6Release  = "2fc0204c" // the last one without links, and without a bucket's folder and records
-	format5Release  = "75797e62" // the last one without buckets
-	format4Release  = "e7f8fc0e" // the last one without named data and placed mappings
-	format3Release  = "f0b1a576" // the last one without stages
-	format1Release  = "97f293b"  // the last one without recorded groups, runs and local sources
-)
+// LatestFormat is the data format of the latest release, whose clients must work with the agents under test.
+const LatestFormat = 13
+
+const latestRelease = "56ac5bb2"
+
+// releases has the last commit of each data format, and says what the format has brought. Scripts read these lines.
+var releases = map[int]string{
+	1:  "97f293b",  // clusters, instances, backups and the spool
+	2:  "317ea352", // recorded groups
+	3:  "f0b1a576", // cameras, recordings, runs and local sources
+	4:  "e7f8fc0e", // stages
+	5:  "75797e62", // named data and placed mappings
+	6:  "2fc0204c", // buckets and jobs
+	7:  "784e3b9b", // links, and a bucket's folder and records
+	8:  "2ec66ff8", // SQLite
+	9:  "15408590", // ephemeral nodes
+	10: "9d0c56fe", // checkpoints
+	11: "b23fe76c", // further options and sources of jobs
+	12: "e25fa42d", // stamps in the data of clusters
+
+	LatestFormat: latestRelease, // three copies
+}
 
 // buildRelease unpacks commit $1 into $2 and builds it there. The flags are those of
 // deploy/build.sh, so that the dependencies come from the build cache.
@@ -30,82 +41,52 @@ cd "$(git rev-parse --show-toplevel)"
 git archive "$1" | tar -x -C "$2"
 GOFLAGS=$(<deploy/goflags) CGO_ENABLED=0 go -C "$2" build -ldflags '-s -w' -o framedb ./agent/cmd/framedb`
 
-// Release returns the source tree of the latest release and its framedb command. It builds
-// them from the repository's history once, and keeps them in the user's cache directory.
-// It marks the test as slow, and the functions for older releases mark it as wide: see [tiertest].
-func Release(t testing.TB) (tree, binary string) {
-	t.Helper()
-	return built(t, latestRelease)
-}
-
-// Format11Release is like [Release], for the last release of data format 11.
-func Format11Release(t testing.TB) (tree, binary string) {
-	t.Helper()
-	return built(t, format11Release)
-}
-
-// Format9Release is like [Release], for the last release of data format 9.
-func Format9Release(t testing.TB) (tree, binary string) {
-	t.Helper()
-	return built(t, format9Release)
-}
-
-// Format7Release is like [Release], for the last release of data format 7.
-func Format7Release(t testing.TB) (tree, binary string) {
-	t.Helper()
-	return built(t, format7Release)
-}
-
-// Format6Release is like [Release], for the last release of data format 6.
-func Format6Release(t testing.TB) (tree, binary string) {
-	t.Helper()
-	return built(t, format6Release)
-}
-
-// Format5Release is like [Release], for the last release of data format 5.
-func Format5Release(t testing.TB) (tree, binary string) {
-	t.Helper()
-	return built(t, format5Release)
-}
-
-// Format4Release is like [Release], for the last release of data format 4.
-func Format4Release(t testing.TB) (tree, binary string) {
-	t.Helper()
-	return built(t, format4Release)
-}
-
-// Format3Release is like [Release], for the last release of data format 3.
-func Format3Release(t testing.TB) (tree, binary string) {
-	t.Helper()
-	return built(t, format3Release)
-}
-
-// Format1Release is like [Release], for the last release of data format 1.
-func Format1Release(t testing.TB) (tree, binary string) {
-	t.Helper()
-	return built(t, format1Release)
-}
-
-// IsFormat3Release reports whether this is the command of [Format3Release]. It builds nothing.
-func IsFormat3Release(binary string) bool { return isBuiltFrom(binary, format3Release) }
-
-// IsFormat1Release reports whether this is the command of [Format1Release]. It builds nothing.
-func IsFormat1Release(binary string) bool { return isBuiltFrom(binary, format1Release) }
-
-func isBuiltFrom(binary, commit string) bool {
-	return filepath.Base(filepath.Dir(binary)) == treePrefix+commit
-}
-
 // treePrefix and a commit name the directory of a release.
 const treePrefix = "framedb-release-"
 
-func built(t testing.TB, commit string) (tree, binary string) {
+// Release returns the source tree of the latest release and its framedb command. It builds
+// them from the repository's history once, and keeps them in the user's cache directory.
+// It marks the test as slow: see [tiertest].
+//
+// Today's clients refuse the agent of a release. Use [Agent.Framedb], which then runs the
+// release's own command, or plain HTTP.
+func Release(t testing.TB) (tree, binary string) {
+	t.Helper()
+	return ReleaseOf(t, LatestFormat)
+}
+
+// ReleaseOf is like [Release], for the last release of a data format. A format before the latest marks the test as wide.
+func ReleaseOf(t testing.TB, format int) (tree, binary string) {
 	t.Helper()
 	tiertest.Slow(t)
-	if commit != latestRelease {
+	if format != LatestFormat {
 		tiertest.Wide(t)
 	}
 
+	commit, found := releases[format]
+	if !found {
+		t.Fatalf("data format %d has no release", format)
+	}
+	return built(t, commit)
+}
+
+// isRelease reports whether the agent has the command of a release.
+func (a *Agent) isRelease() bool {
+	return strings.HasPrefix(filepath.Base(filepath.Dir(a.Binary)), treePrefix)
+}
+
+// Upgrade stops all agents that run, and then starts all with the command under test.
+func (d *Deployment) Upgrade() {
+	d.T.Helper()
+	for _, a := range d.Agents {
+		a.MustStop()
+		a.Binary = Binary()
+	}
+	d.StartReady()
+}
+
+func built(t testing.TB, commit string) (tree, binary string) {
+	t.Helper()
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		t.Fatal(err)

@@ -12,14 +12,11 @@ import (
 func TestReleasesAreBuilt(t *testing.T) {
 	tiertest.Wide(t)
 
-	for _, commit := range []string{
-		latestRelease, format11Release, format9Release, format7Release,
-		format6Release, format5Release, format4Release, format3Release, format1Release,
-	} {
-		_, binary := built(t, commit)
+	for format := 1; format <= LatestFormat; format++ {
+		_, binary := ReleaseOf(t, format)
 		out, err := exec.Command(binary, "--help").CombinedOutput()
 		if err := cmp.Or(err, ContainsAll(string(out), "agent")); err != nil {
-			t.Errorf("the command of %s: %v", commit, err)
+			t.Errorf("the command of data format %d: %v", format, err)
 		}
 	}
 }
