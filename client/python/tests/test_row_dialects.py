@@ -46,7 +46,6 @@ DOUBTS = {
     "names.csv": ("a1.jpg\na2.jpg\n", 1, "like data", {"header": False}, table(["column_1"], "a1.jpg", "a2.jpg")),
     "years.csv": ("a,2026\nx,y\n", 1, "like data", {"header": 0}, table(["a", "2026"], "xy")),
     "title.csv": ("May,\n\na,b\nx,y\n", 1, '"header": 2 confirms', {"header": 2}, table(["a", "b"], "xy")),
-    "polish.csv": ("a\nłza".encode("cp1250"), 1, "Windows-1252", {"encoding": "cp1250"}, table(["a"], "łza")),
     "number.xlsx": (xlsx(one=texts("1 x", "2 y")), 1, "like data", {"header": False}, table(NUMBERED, "1x", "2y")),
     "names.xlsx": (xlsx(one=texts("1", "2")), 1, "like data", {"header": ["a"]}, table(["a"], "1", "2")),
     "title.xlsx": (xlsx(one=texts("May", "a b", "x y")), 1, '"header": 1 ', {"header": 1}, table(["a", "b"], "xy")),
@@ -81,8 +80,23 @@ def test_json_of_pandas_stays_one_row_with_a_warning(orient: str) -> None:
 def test_csv_goes_on_after_no_break_spaces(encoding: str) -> None:
     cells = ["\xa0" * 6 + "total", "«\xa0été\xa0»\xa0:", "……………", "café"]
     text = "a,b\n" + "".join(f'"x"\xa0,{cell}\n' for cell in cells)
-    assert read("a.csv", text.encode(encoding)) == [{"a": "x", "b": cell} for cell in cells]
-    assert read("a.tsv", 'a\n"x"\xa0\n'.encode(encoding)) == [{"a": '"x"\xa0'}]
+    assert read("a.csv", text.encode(encoding), encoding=encoding) == [{"a": "x", "b": cell} for cell in cells]
+    assert read("a.tsv", 'a\n"x"\xa0\n'.encode(encoding), encoding=encoding) == [{"a": '"x"\xa0'}]
+
+
+def test_encoding_is_not_guessed_for_a_row() -> None:
+    data = "name\nPaweł\nAnna\n".encode("cp1250")
+    (line, fault), other = read("a.csv", data)
+    assert (line, 'rows={"encoding": "cp1252"}' in fault, other) == (2, True, {"name": "Anna"})
+    assert read("a.csv", data, encoding="cp1250") == table(["name"], "Paweł", "Anna")
+
+
+@pytest.mark.parametrize("encoding", ["cp1250", "utf-16-le", "utf-16-be"])
+def test_encoding_is_not_guessed_for_a_file(encoding: str) -> None:
+    data = "imię\nPaweł\n".encode(encoding)
+    with pytest.raises(framedb.InvalidArgumentError, match=r'not UTF-8.*"encoding"'):
+        read("a.csv", data)
+    assert read("a.csv", data, encoding=encoding) == [{"imię": "Paweł"}]
 
 
 def test_encoding_applies_to_each_text_without_a_mark() -> None:

@@ -72,14 +72,10 @@ def test_table_gives_the_same_rows_however_it_was_saved(name: str) -> None:
     assert (read(name, SAME[name], warnings), warnings) == (ROWS, [])
 
 
-@pytest.mark.parametrize(
-    ("data", "warning"),
-    [(CSV.encode("cp1252"), "Windows-1252"), ("Prompts of May,\n,\n" + CSV, "line 3 is taken for the header")],
-)
-def test_csv_says_what_it_guesses(data: bytes | str, warning: str) -> None:
+def test_csv_says_what_it_guesses() -> None:
     warnings: list[str] = []
-    assert read("a.csv", data, warnings) == ROWS
-    assert [warning in text for text in warnings] == [True]
+    assert read("a.csv", "Prompts of May,\n,\n" + CSV, warnings) == ROWS
+    assert ["line 3 is taken for the header" in text for text in warnings] == [True]
 
 
 @pytest.mark.parametrize("delimiter", [",", ";", "\t"])

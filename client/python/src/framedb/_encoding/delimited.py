@@ -31,16 +31,12 @@ _SAMPLE_LINES, _SAMPLE_SIZE = 100, 1 << 20
 _MAX_TITLES = 10  # rows above the header
 _GOOD_AGREEMENT = 0.8
 _BLANK = " \t\n\xa0\ufeff\x1a"
-_READ_AS_WINDOWS = doubt("it is not UTF-8, so it is read as Windows-1252", '"encoding": "cp1252" confirms it')
 
 _DECLARATION = re.compile(r'"?sep=(.)"?\n', re.IGNORECASE)  # Excel reads such a first line
 _OPENING = re.compile(r' *"')
 _QUOTED = re.compile(r'[^"]*(?:""[^"]*)*')
 _SPACES = re.compile(" *")
-_ANY_SPACES = re.compile("[ \xa0\udca0]*")  # with the no-break space of Windows-1252
-
-# Western languages have few letters beyond ASCII in a row. No-break spaces and a line of dashes or dots are no word.
-_UNDECODED_WORD = re.compile("(?!(.)\\1{3})[\udc80-\udc9f\udca1-\udcff]{4}")
+_ANY_SPACES = re.compile("[ \xa0\udca0]*")  # with the no-break space, also if it is not decoded
 
 
 def split_cells(
@@ -156,7 +152,6 @@ class DelimitedReader:
         self._delimiter, self._width = _NO_DELIMITER, 1
         self._may_be_unquoted = False  # many programs write TSV without quoting
         self._line = 0  # in which the latest row begins
-        self._may_be_windows = not dialect.encoding  # no row has shown another encoding
 
     def __iter__(self) -> Iterator[Record]:
         layout = self._read_layout()
@@ -247,7 +242,9 @@ class DelimitedReader:
             if FENCE.fullmatch(line):
                 continue
             if (text := "".join(cells)).strip(_BLANK):
-                return cells if text.isascii() else self._decoded(cells, text)
+                if not text.isascii() and has_undecoded_bytes(text):
+                    raise MalformedError(UNDECODED)
+                return cells
             if keep_empty and (len(cells) > 1 or line.strip(" \t\n")):
                 return [""]
 
@@ -290,20 +287,6 @@ class DelimitedReader:
 
     def _doubt_quotes(self, guess: str) -> None:
         self._warn(doubt(guess, '"quoting": False makes quotes ordinary characters, and True encloses cells in them'))
-
-    def _decoded(self, cells: list[str], text: str) -> list[str]:
-        """Read a row that is not UTF-8 as Excel writes it in Western Europe and the Americas."""
-        if not has_undecoded_bytes(text):
-            self._may_be_windows = False
-            return cells
-
-        self._may_be_windows &= not any(map(_UNDECODED_WORD.search, cells))
-        if self._may_be_windows:
-            with contextlib.suppress(UnicodeError):
-                cells = [cell.encode(errors="surrogateescape").decode("cp1252") for cell in cells]
-                self._warn(_READ_AS_WINDOWS)
-                return cells
-        raise MalformedError(UNDECODED)
 
 
 def _fields(names: list[str], cells: list[str]) -> dict[str, str]:

@@ -14,7 +14,7 @@ from .._errors import InvalidArgumentError
 
 MAX_ROW = 16 << 20  # characters, or bytes in Parquet
 TOO_LARGE = f"it is larger than the {MAX_ROW >> 20} MiB that a row may have"
-UNDECODED = 'it is not UTF-8, or not in the given encoding: name its own, as in rows={"encoding": "cp1251"}'
+UNDECODED = 'it is not UTF-8, or not in the given encoding: name its own, as in rows={"encoding": "cp1252"}'
 
 FENCE = re.compile(r"```\w*\n?")  # the first and the last line of a table that was copied from a chat
 
@@ -49,18 +49,29 @@ class MalformedError(Exception):
 
 
 def _encoding_of(head: bytes, given: str | None) -> str:
-    """Prefer a mark to the given encoding, which applies to all files of a job."""
+    """Prefer a mark to the given encoding, which applies to all files of a job. Raises InvalidArgumentError."""
     for mark, name in _MARKS:
         if head.startswith(mark):
             return name
-    if given and given not in ("utf-8", "utf-16") and not head.startswith(codecs.BOM_UTF8):
-        return given
+    if head.startswith(codecs.BOM_UTF8):
+        return "utf-8-sig"
 
+    wide = _unmarked_utf16(head)
+    if given and not given.startswith("utf-8"):
+        return wide if wide and given == "utf-16" else given
+    if wide:  # its zero bytes would pass as UTF-8
+        remedy = f'name its encoding, as in rows={{"encoding": "{wide}"}}'
+        raise InvalidArgumentError("it is not UTF-8, and has no byte-order mark", remedy=remedy)
+    return "utf-8"
+
+
+def _unmarked_utf16(head: bytes) -> str:
+    """Return the byte order that the first two characters suggest, or an empty text."""
     if len(head) >= 4 and head[1] == head[3] == 0 and head[0] and head[2]:
         return "utf-16-le"
     if len(head) >= 4 and head[0] == head[2] == 0 and head[1] and head[3]:
         return "utf-16-be"
-    return "utf-8-sig"
+    return ""
 
 
 def has_undecoded_bytes(text: str) -> bool:
