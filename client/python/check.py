@@ -47,6 +47,7 @@ STORE_TESTS = (
     "tests/test_failover.py",
     "tests/test_fields.py",
     "tests/test_frames.py",
+    "tests/test_fsspec_files.py",
     "tests/test_get_many.py",
     "tests/test_job.py",
     "tests/test_local_connection.py",

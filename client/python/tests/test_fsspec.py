@@ -223,6 +223,11 @@ def test_rmdir_deletes_only_the_marker_of_an_empty_folder(
     assert not fs.exists(folder)
 
 
+def test_folder_can_be_listed_after_mkdir(fs: FrameDBFileSystem, top: str) -> None:
+    fs.mkdir(f"framedb://{top}/d")
+    assert fs.ls(f"{top}/d") == []
+
+
 def test_listings_have_instances_and_no_frames(fs: FrameDBFileSystem, db: framedb.FrameDB, job_bucket: None) -> None:
     db.map("listed", cluster="alpha", groups=False, ref_count=1)
     frame = db.put("listed", b"frame")
@@ -237,7 +242,7 @@ def test_listings_have_instances_and_no_frames(fs: FrameDBFileSystem, db: framed
         fs.rm("framedb://", recursive=True)
 
 
-@pytest.mark.parametrize("data", [b"small", LARGE], ids=["buffered", "streamed"])
+@pytest.mark.parametrize("data", [b"small", LARGE], ids=["buffered", "spooled"])
 def test_file_appears_only_after_its_block_and_its_transaction(fs: FrameDBFileSystem, top: str, data: bytes) -> None:
     with contextlib.suppress(KeyError), fs.open(f"{top}/a", "wb") as file:
         file.write(data)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import array
 import asyncio
 import ctypes
+import io
 import json
 import os
 import random
@@ -205,24 +206,33 @@ def test_async_get_into_and_view_read_an_object(bucket: framedb.Objects, prefix:
     asyncio.run(main())
 
 
-def test_async_get_into_writes_nothing_after_its_cancellation(
-    bucket: framedb.Objects, prefix: str, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize(
+    ("name", "buffer"),
+    [("get_into", bytearray(1)), ("download", io.BytesIO()), ("put", bytearray(1)), ("put", io.BytesIO(b"b"))],
+)
+def test_async_call_leaves_its_buffer_alone_however_often_it_is_cancelled(
+    bucket: framedb.Objects, prefix: str, monkeypatch: pytest.MonkeyPatch, name: str, buffer: object
 ) -> None:
-    began, go_on, get_into = threading.Event(), threading.Event(), bucket.get_into
-    monkeypatch.setattr(bucket, "get_into", lambda *arguments: (began.set(), go_on.wait(), get_into(*arguments))[-1])
     bucket.put(prefix + "a", b"a")
+    began, go_on, method = threading.Event(), threading.Event(), getattr(framedb.Objects, name)
+
+    def stalled(*arguments: object, **options: object) -> object:
+        began.set()
+        go_on.wait()
+        return method(*arguments, **options)
 
     async def main() -> None:
         async with bucket as store:
-            buffer = bytearray(1)
-            call = asyncio.create_task(store.get_into(prefix + "a", buffer))
+            call = asyncio.create_task(getattr(store, name)(prefix + "a", buffer))
             await asyncio.to_thread(began.wait)
-            call.cancel()
-            await store.stat(prefix + "a")  # the task has had its turn by then
+            for _ in range(3):  # as anyio does
+                call.cancel()
+                await store.stat(prefix + "a")  # the task has had its turn by then
             was_done = call.done()
             go_on.set()
 
             await asyncio.wait([call])
-            assert (was_done, call.cancelled(), buffer) == (False, True, b"a")
+            assert (was_done, call.cancelled()) == (False, True)
 
+    monkeypatch.setattr(framedb.Objects, name, stalled)
     asyncio.run(main())

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import io
 import os
 import random
 import socket
+import subprocess
+import sys
 import threading
 import tracemalloc
 import zipfile
@@ -82,6 +85,64 @@ def test_writer_keeps_the_previous_version_unless_it_is_closed(
     store.open(key, "wb").write(DATA[:size])
     assert "was not closed" in caplog.text
     assert store.get(key) == b"previous"
+
+
+@SIZES
+@pytest.mark.parametrize(("cause", "raised"), [(KeyError, framedb.Error), (KeyboardInterrupt, KeyboardInterrupt)])
+def test_writer_stores_nothing_if_a_wrapper_closes_it_during_an_exception(
+    db: framedb.FrameDB, prefix: str, size: int, cause: type[BaseException], raised: type[BaseException]
+) -> None:
+    store, key = db.objects("alpha"), prefix + "a"
+    store.put(key, b"previous")
+
+    def write() -> None:
+        with io.TextIOWrapper(store.open(key, "wb"), "utf-8") as text:
+            text.write("x" * size)
+            raise cause
+
+    with pytest.raises(raised, match="close it after the `except` block") as e:
+        write()
+    assert type(e.value.__cause__) is cause
+    assert store.get(key) == b"previous"
+
+
+def test_writer_stores_during_an_exception_that_was_there_at_open(db: framedb.FrameDB, prefix: str) -> None:
+    store = db.objects("alpha")
+    try:
+        raise KeyboardInterrupt
+    except KeyboardInterrupt:
+        try:
+            raise KeyError
+        except KeyError:
+            file = store.open(prefix + "rescued", "wb")
+        file.write(b"state")
+        file.close()
+    assert store.get(prefix + "rescued") == b"state"
+
+
+def test_writer_of_asyncio_stores_nothing_if_it_is_closed_during_an_exception(db: framedb.FrameDB, prefix: str) -> None:
+    async def main() -> None:
+        async with db.objects("alpha") as store, store.open(prefix + "a", "wb") as file:
+            try:
+                await file.write(b"part")
+                raise KeyError
+            finally:
+                await file.close()
+
+    with pytest.raises(framedb.Error, match="during KeyError"):
+        asyncio.run(main())
+    assert not db.objects("alpha").exists(prefix + "a")
+
+
+def test_writer_stores_nothing_if_an_exception_ends_the_program(db: framedb.FrameDB, prefix: str) -> None:
+    program = f"""
+import io, framedb
+text = io.TextIOWrapper(framedb.connect().objects("alpha").open("{prefix}a", "wb"))
+text.write("part")
+raise KeyError
+"""
+    assert "KeyError" in subprocess.run([sys.executable, "-c", program], capture_output=True, text=True).stderr
+    assert not db.objects("alpha").exists(prefix + "a")
 
 
 @SIZES

@@ -55,27 +55,38 @@ def test_object_put_accepts_all_content_kinds(objects: framedb.Objects, tmp_path
 @pytest.mark.parametrize(
     "create", [io.BytesIO, tempfile.NamedTemporaryFile, tempfile.SpooledTemporaryFile, lambda: mmap.mmap(-1, 7)]
 )
-def test_object_put_warns_of_a_file_at_its_end(
-    objects: framedb.Objects, create: Any, caplog: pytest.LogCaptureFixture
-) -> None:
+def test_object_put_refuses_a_file_at_its_end(objects: framedb.Objects, create: Any) -> None:
+    objects.put("model.pt", b"previous")
     with create() as file:
         file.write(b"weights")
-        assert objects.put("model.pt", file).size == 0
-        (warning,) = caplog.messages
-        assert "'model.pt'" in warning
-        assert "seek(0)" in warning
+        with pytest.raises(framedb.InvalidArgumentError, match=r"content: .*seek\(0\)"):
+            objects.put("model.pt", file)
+        assert objects.get("model.pt") == b"previous"
 
         file.seek(0)
         assert objects.put("model.pt", file).size == 7
-        assert caplog.messages == [warning]
 
 
-def test_object_put_warns_of_a_file_past_its_end(objects: framedb.Objects, caplog: pytest.LogCaptureFixture) -> None:
+def test_object_put_refuses_a_file_past_its_end_unless_it_is_empty(objects: framedb.Objects) -> None:
     file = io.BytesIO(b"weights")
     file.seek(100)
+    with pytest.raises(framedb.InvalidArgumentError, match=r"seek\(0\)"):
+        objects.put("model.pt", file)
 
+    file.truncate(0)
     assert objects.put("model.pt", file).size == 0
-    assert "seek(0)" in caplog.text
+
+
+def test_object_put_refuses_a_stream_that_was_read_already(objects: framedb.Objects) -> None:
+    class Download(io.BytesIO):
+        def seekable(self) -> bool:
+            return False
+
+    download = Download(b"weights")
+    objects.put("model.pt", download)
+    with pytest.raises(framedb.InvalidArgumentError, match="at its end"):
+        objects.put("model.pt", download)
+    assert objects.get("model.pt") == b"weights"
 
 
 def test_object_put_of_empty_content_is_silent(objects: framedb.Objects, caplog: pytest.LogCaptureFixture) -> None:

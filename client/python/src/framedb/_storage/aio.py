@@ -19,6 +19,7 @@ from functools import partial
 from typing import IO, Any, TypeVar
 
 from .._errors import Error
+from .exception_watch import ExceptionWatch, interrupted
 from .object_values import Content, ObjectInfo, Progress, as_bytes
 from .warm import WarmNode
 from .writer import ObjectWriter
@@ -55,11 +56,20 @@ class _Calls:
         if self._cancelled.is_set():
             raise Error("the transfer was cancelled")
 
-    async def join(self) -> None:
-        """Wait until the thread of a cancelled call has ended, and drop its result."""
-        if self._latest and not self._latest.done():
-            with contextlib.suppress(Exception):
-                await asyncio.wrap_future(self._latest)
+    async def run_to_its_end(self, call: Callable[..., T], *arguments: Any, **options: Any) -> T:
+        """Like `run`, but a cancellation waits for the thread, because the program may reuse the call's buffer next."""
+        try:
+            return await self.run(call, *arguments, **options)
+        except asyncio.CancelledError:
+            assert self._latest is not None
+            ended = asyncio.wrap_future(self._latest)
+            while not ended.done():
+                with contextlib.suppress(asyncio.CancelledError):  # anyio cancels a task again at each `await`
+                    await asyncio.wait([ended])
+
+            if not ended.cancelled():
+                ended.exception()  # asyncio would log an error that nobody has taken
+            raise
 
     async def release(self, close: Callable[[], object]) -> None:
         """Free what the calls have used. If a cancelled one still runs, leave that to its thread."""
@@ -67,6 +77,12 @@ class _Calls:
             self._latest.add_done_callback(lambda _: close())
         else:
             await asyncio.shield(asyncio.wrap_future(self._threads.submit(close)))
+
+
+def _is_reusable_buffer(content: object) -> bool:
+    """Report whether a put sends straight from memory that the program can overwrite."""
+    is_array = hasattr(content, "__array_interface__")
+    return is_array or isinstance(content, (bytearray, memoryview)) or type(content) is io.BytesIO
 
 
 class AsyncObjects:
@@ -96,7 +112,8 @@ class AsyncObjects:
         """Store an object, also from an async iterator. If it is cancelled before its last byte, nothing is stored."""
         if not isinstance(content, AsyncIterable):
             calls = _Calls(self._threads)
-            return await calls.run(self._cancellable(calls).put, key, content, progress=progress, **options)
+            run = calls.run_to_its_end if _is_reusable_buffer(content) else calls.run
+            return await run(self._cancellable(calls).put, key, content, progress=progress, **options)
 
         async with self.open(key, "wb", **options) as file:
             async for chunk in content:
@@ -113,12 +130,7 @@ class AsyncObjects:
 
     async def get_into(self, key: str, buffer: Any) -> int:
         """Write an object to a buffer; see `Objects.get_into`. A cancellation waits until the writing has ended."""
-        calls = _Calls(self._threads)
-        try:
-            return await calls.run(self._objects.get_into, key, buffer)
-        except asyncio.CancelledError:
-            await calls.join()  # the program may reuse the buffer next
-            raise
+        return await _Calls(self._threads).run_to_its_end(self._objects.get_into, key, buffer)
 
     async def view(self, key: str) -> memoryview:
         """Return an object as a read-only memoryview; see `Objects.view`."""
@@ -137,7 +149,8 @@ class AsyncObjects:
             if progress:
                 progress(done, size)
 
-        await calls.run(self._objects.download, key, target, report)
+        run = calls.run_to_its_end if hasattr(target, "write") else calls.run
+        await run(self._objects.download, key, target, report)
 
     async def exists(self, key: str) -> bool:
         """Report whether a key has an object; see `Objects.exists`."""
@@ -232,6 +245,7 @@ class AsyncFile:
     def __init__(self, file: io.BufferedIOBase, calls: _Calls) -> None:
         self._file, self._calls = file, calls
         self._turn = asyncio.Lock()
+        self._watch = ExceptionWatch()  # the file's own sees only the exceptions of its threads
 
     @property
     def info(self) -> ObjectInfo | None:
@@ -263,10 +277,13 @@ class AsyncFile:
 
     async def close(self) -> None:
         """Close the file, which stores one for writing."""
-        if isinstance(self._file, ObjectWriter):
-            await self._run(self._file.close)
-        else:
+        if not isinstance(self._file, ObjectWriter):
             await self._calls.release(self._file.close)
+        elif not self._file.closed and (cause := self._watch.passing()):
+            await self.abort()
+            raise interrupted(self._file.name, cause) from cause
+        else:
+            await self._run(self._file.close)
 
     async def abort(self) -> None:
         """Close a file for writing without storing it."""

@@ -22,16 +22,19 @@ from typing import Any
 
 from fsspec import AbstractFileSystem
 from fsspec.callbacks import DEFAULT_CALLBACK
+from fsspec.compression import compr
+from fsspec.core import get_compression
 
-from .._errors import Error, InvalidArgumentError, NotFoundError, PermissionDeniedError, invalid
+from .._errors import InvalidArgumentError, invalid
 from .._transport.client import Client
 from .._transport.client import path as route
 from .._values import parse_time
 from .copies import place
+from .fsspec_errors import os_error, translated
+from .fsspec_reader import CachedReader, Reader
+from .fsspec_writer import Writer, begin_upload
 from .object_values import ObjectInfo
 from .objects import Objects
-from .upload import Upload
-from .writer import ObjectWriter
 
 _PUT_OPTIONS = ("content_type", "ttl", "meta", "replicas")
 
@@ -47,6 +50,7 @@ class ObjectFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
     def __init__(self, client: Client) -> None:
         super().__init__()
         self._client = client
+        self._made_folders: set[str] = set()
 
     def _split(self, path: str) -> tuple[Objects, str]:
         """Return the instance and the key of a path. The key is empty for the top of an instance."""
@@ -60,19 +64,19 @@ class ObjectFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
         objects, key = self._split(path)
         if not key:
             self.info(path)  # a missing instance has its own error
-            raise _os_error(errno.EISDIR, path)
+            raise os_error(errno.EISDIR, path)
         return objects, key
 
     def _below(self, path: str, delimiter: str) -> Iterator[dict[str, Any]]:
         """Yield the entries below a folder. Its marker has the folder's own name."""
         objects, key = self._split(path)
-        with _translated(path):
+        with translated(path):
             for info in objects._list_with_folders(f"{key}/" if key else "", delimiter):
                 yield _entry(objects.id, info)
 
     def _file_info(self, path: str) -> dict[str, Any] | None:
         objects, key = self._split(path)
-        with contextlib.suppress(FileNotFoundError), _translated(path):
+        with contextlib.suppress(FileNotFoundError), translated(path):
             return _entry(objects.id, objects.stat(key)) if key else None
         return None
 
@@ -82,7 +86,7 @@ class ObjectFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
         if path and (found := self._file_info(path)):
             return found
         if not self.isdir(path):
-            raise _os_error(errno.ENOENT, path)
+            raise os_error(errno.ENOENT, path)
         return _folder(path)
 
     def isfile(self, path: str) -> bool:
@@ -91,7 +95,7 @@ class ObjectFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
             return not self.isdir(path)  # which reports a missing instance
 
         objects, key = self._split(path)
-        with _translated(path):
+        with translated(path):
             return objects.exists(key)
 
     def isdir(self, path: str) -> bool:
@@ -111,14 +115,18 @@ class ObjectFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
         """List one folder. The empty path has the instances."""
         path = self._strip_protocol(path)
         if not path:
-            with _translated(path):
+            with translated(path):
                 instances = self._client.request("GET", route("instances")).json()
             entries = {name: _folder(name) for name in (i.get("cluster") or i["framedb_id"] for i in instances)}
         elif entries := {entry["name"]: entry for entry in self._below(path, "/")}:
             entries.pop(path, None)
-        elif "/" in path:
+        elif "/" in path and (path not in self._made_folders or self.isfile(path)):
             entries = {path: self.info(path)}
         return [entries[name] if detail else name for name in sorted(entries)]
+
+    def mkdir(self, path: str, create_parents: bool = True, **kwargs: Any) -> None:
+        """Store nothing, but let `ls` list the folder as empty. DuckDB does that before it writes partitions."""
+        self._made_folders.add(self._strip_protocol(path))
 
     def walk(self, path: str, *arguments: Any, **kwargs: Any) -> Any:
         """Walk a tree. By default only a missing folder is left out, and other errors are raised."""
@@ -176,31 +184,47 @@ class ObjectFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
                 found.update(self.find(tree, maxdepth=depth, withdirs=True))
 
         if not found:
-            raise _os_error(errno.ENOENT, path)
+            raise os_error(errno.ENOENT, path)
         return sorted(found)
 
+    def open(
+        self,
+        path: str,
+        mode: str = "rb",
+        block_size: int | None = None,
+        cache_options: Any = None,
+        compression: str | None = None,
+        **kwargs: Any,
+    ) -> Any:
+        """Open an object. A file for writing compresses by itself, so that its `close` stores the object."""
+        if "r" not in mode and (name := get_compression(self._strip_protocol(path), compression)):
+            kwargs["codec"], compression = compr[name], None
+        return super().open(path, mode, block_size, cache_options, compression, **kwargs)
+
     def _open(self, path: str, mode: str = "rb", autocommit: bool = True, **kwargs: Any) -> Any:
-        if mode not in ("rb", "wb", "xb"):
+        if mode not in ("rb", "wb", "xb", "ab"):
             raise NotImplementedError(f"an object cannot be opened with the mode {mode!r}: write it whole, with 'wb'")
         objects, key = self._object(path)
 
         if mode == "rb":
-            with _translated(path):
-                file: Any = objects.open(key)
-            file.size = file.seek(0, os.SEEK_END)
-            file.seek(0)
+            with translated(path):
+                file = Reader(self, path, objects, key, kwargs.get("checksum", ""))
             if "pyarrow" in sys.modules:
                 _pause_at_exit()
+            if cache_type := kwargs.get("cache_type"):
+                return CachedReader(file, kwargs.get("block_size"), cache_type, kwargs.get("cache_options"))
             return file
 
         if mode == "xb" and self.isfile(path):  # `close` checks again, atomically
-            raise _os_error(errno.EEXIST, path)
-        return _Writer(path, objects._upload(key, if_absent=mode == "xb", **_put_options(kwargs)), autocommit)
+            raise os_error(errno.EEXIST, path)
+        with translated(path):
+            upload = begin_upload(objects, key, mode, _put_options(kwargs))
+        return Writer(path, mode, upload, autocommit, kwargs.get("codec"))
 
     def cat_file(self, path: str, start: int | None = None, end: int | None = None, **kwargs: Any) -> bytes:
         """Return an object, or the part that the slice from `start` to `end` would be."""
         objects, key = self._object(path)
-        with _translated(path):
+        with translated(path):
             if not start and end is None:
                 return objects.get(key)
 
@@ -235,7 +259,7 @@ class ObjectFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
     def _put(self, path: str, content: Any, mode: str, progress: Any, kwargs: dict[str, Any]) -> None:
         objects, key = self._object(path)
         if not self._intrans:
-            with _translated(path, is_exclusive=mode == "create"):
+            with translated(path, is_exclusive=mode == "create"):
                 objects.put(key, content, progress=progress, if_absent=mode == "create", **_put_options(kwargs))
         elif isinstance(content, Path):
             super().put_file(str(content), path, mode=mode, **kwargs)
@@ -294,26 +318,26 @@ class ObjectFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
         (objects, key), (other, new_key) = self._split(source), self._split(target)
         try:
             if key:
-                with _translated(source):
+                with translated(source):
                     call(objects, key, new_key, into=other.id)
         except (FileNotFoundError, InvalidArgumentError):
             if self.isfile(source) or not self.isdir(source):
                 raise
             if new_key:
-                with contextlib.suppress(FileNotFoundError), _translated(source):
+                with contextlib.suppress(FileNotFoundError), translated(source):
                     call(objects, f"{key}/", f"{new_key}/", into=other.id)
 
     def rm_file(self, path: str) -> None:
         """Delete one object."""
         objects, key = self._object(path)
-        with _translated(path):
+        with translated(path):
             objects.delete(key)
 
     def rmdir(self, path: str) -> None:
         """Delete the marker of an empty folder."""
         path = self._strip_protocol(path)
         if any(entry["name"] != path for entry in self._below(path, "/")):
-            raise _os_error(errno.ENOTEMPTY, path)
+            raise os_error(errno.ENOTEMPTY, path)
         self._delete(path, "/")
 
     def rm(self, path: Any, recursive: bool = False, maxdepth: int | None = None) -> None:
@@ -322,45 +346,17 @@ class ObjectFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
             if self._delete(name):
                 continue
             if not recursive:
-                raise _os_error(errno.EISDIR if self.isdir(name) else errno.ENOENT, name)
+                raise os_error(errno.EISDIR if self.isdir(name) else errno.ENOENT, name)
             self._delete(name, "/")
 
     def _delete(self, path: str, suffix: str = "") -> bool:
         """Delete an object, or with the suffix "/" a folder's marker. Report whether it has existed."""
         objects, key = self._split(path)
-        with contextlib.suppress(FileNotFoundError), _translated(path):
+        with contextlib.suppress(FileNotFoundError), translated(path):
             if key:
                 objects.delete(key + suffix)
                 return True
         return False
-
-
-class _Writer(ObjectWriter):
-    """A file for writing with the errors of files. In a transaction, the object appears at `commit`."""
-
-    def __init__(self, path: str, upload: Upload, autocommit: bool) -> None:
-        super().__init__(path, upload)
-        self.path, self.autocommit = path, autocommit
-        self._is_aborted = False
-
-    def write(self, data: Any) -> int:
-        with _translated(self.path, is_exclusive=True):
-            return super().write(data)
-
-    def _store(self) -> None:
-        if self.autocommit:
-            self.commit()
-
-    def commit(self) -> None:
-        if not self._is_aborted:
-            with _translated(self.path, is_exclusive=True):
-                super()._store()
-
-    def abort(self) -> None:
-        self._is_aborted = True
-        super().abort()
-
-    discard = abort
 
 
 @functools.cache
@@ -371,25 +367,6 @@ def _pause_at_exit() -> None:
     Arrow has no call that waits for them.
     """
     atexit.register(time.sleep, _ARROW_PAUSE)
-
-
-@contextlib.contextmanager
-def _translated(path: str, is_exclusive: bool = False) -> Iterator[None]:
-    """Raise the errors of files. A missing instance is none of them: Zarr would take it for an array without data."""
-    try:
-        yield
-    except PermissionDeniedError as e:
-        raise PermissionError(errno.EACCES, str(e), path) from e
-    except Error as e:
-        if isinstance(e, NotFoundError) and e.field == "key":
-            raise _os_error(errno.ENOENT, path) from e
-        if is_exclusive and e.code == "precondition_failed":
-            raise _os_error(errno.EEXIST, path) from e
-        raise
-
-
-def _os_error(number: int, path: Any) -> OSError:
-    return OSError(number, os.strerror(number), path)  # it chooses the subclass
 
 
 def _raise_unless_missing(error: OSError) -> None:
@@ -418,6 +395,7 @@ def _entry(framedb_id: str, info: ObjectInfo) -> dict[str, Any]:
         return _folder(name.rstrip("/"))
 
     entry = {"name": name, "size": info.size, "type": "file", "checksum": info.checksum}
+    entry["ETag"] = f'"{info.checksum}"'  # `datasets` downloads a file again only if this has changed
     if info.modified:
         entry["mtime"] = parse_time(info.modified)
     return entry

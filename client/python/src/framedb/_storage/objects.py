@@ -6,7 +6,6 @@ import builtins
 import contextlib
 import http.client
 import io
-import logging
 import os
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
 from functools import partial
@@ -47,8 +46,6 @@ _LARGEST_READ = 1 << 30
 _FILE_BUFFER = 64 << 10
 _LARGEST_COPIED_VIEW = 128 << 10  # a bucket has no file for such an object, and a copy is cheaper than a mapping
 _ORIGINAL_HEADER = "X-Framedb-Original"  # the passed file is the user's own, which a link shows
-
-_log = logging.getLogger("framedb")
 
 
 class Objects:
@@ -105,7 +102,7 @@ class Objects:
         be read only once. `ttl` is the object's lifetime in seconds. The values of `meta` are texts in any script;
         numbers are stored as text. Errors of the content and of `progress` are raised as they are.
 
-        An open file is read from its position. If that is its end, the object is empty, and a warning is logged.
+        An open file is read from its position. It is refused if that is its end, unless the file is empty.
 
         `content_type` defaults to what the key or the path's name suggests if the content is a path, as in
         `framedb object put`, and else to "application/octet-stream".
@@ -127,10 +124,7 @@ class Objects:
             with open(content, "rb") as file:  # type: ignore[arg-type]
                 return self._put(key, file, headers, progress, replicas)
 
-        info = self._put(key, content, headers, progress, replicas)
-        if info.size == 0 and _position(content) > 0:
-            _log.warning("%r was stored with 0 bytes, because the file was at its end: call seek(0) before put", key)
-        return info
+        return self._put(key, content, headers, progress, replicas)
 
     def _put(
         self, key: str, content: Any, headers: dict[str, str], progress: Progress | None, replicas: int
@@ -250,7 +244,8 @@ class Objects:
 
         A file for writing takes the options of `put`, except `progress`. It streams, and cannot seek. The object
         appears at `close`, and the file's `info` then describes it. After `abort()`, after an exception in its `with`
-        block, or without `close`, the previous version stays. `write` and `close` raise the errors of `put`.
+        block, or without `close`, the previous version stays. It also stays if `close` is called during an exception
+        that has arisen since `open`, and `close` then raises an error. `write` and `close` raise the errors of `put`.
         Past its first MiB, the file must not pause for 60 s, and must average 64 KiB/s.
         """
         if mode not in ("rb", "wb"):
@@ -264,9 +259,9 @@ class Objects:
             raise invalid("checksum", "it applies to reading: give if_match to replace only that version")
         from .writer import ObjectWriter
 
-        return ObjectWriter(key, self._upload(key, **options))
+        return ObjectWriter(key, self._upload(key, spool_limit=0, **options))
 
-    def _upload(self, key: str, replicas: int = 0, **options: Any) -> Upload:
+    def _upload(self, key: str, replicas: int = 0, *, spool_limit: int, **options: Any) -> Upload:
         """Return a put whose bytes are still to come. It has sent nothing yet."""
         from .upload import StreamedPut, Upload
 
@@ -276,6 +271,7 @@ class Objects:
             put_whole=lambda content: self._put(key, content, headers, None, replicas),
             begin_stream=partial(StreamedPut.begin, self._client, target, headers, replicas),
             check_cancelled=self._check_cancelled,
+            spool_limit=spool_limit,
         )
 
     def _open_file(self, key: str, checksum: str, wish: str) -> io.BufferedReader:
@@ -556,14 +552,6 @@ def _original_path(found: Response, key: str, resources: contextlib.ExitStack) -
     if found.file is None or _ORIGINAL_HEADER not in found.headers:
         return ""
     return str(original_path(found.file, key, resources) or "")
-
-
-def _position(content: Any) -> int:
-    """Return the position in a file, or 0 for a pipe and other content without one."""
-    try:
-        return int(content.tell())
-    except (AttributeError, OSError, TypeError, ValueError):
-        return 0
 
 
 def _content_type(key: str, file: Any) -> str | None:

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 from urllib.parse import quote
 
-from .._errors import PermissionDeniedError, invalid
+from .._errors import InvalidArgumentError, PermissionDeniedError, invalid
 from .._transport.client import Client
 from .._transport.http import Agent
 from .._transport.replicas import confirmed, replicated
@@ -100,8 +100,22 @@ def _measure(content: Any) -> tuple[int | None, int | None]:
         start = content.tell()
         size = content.seek(0, os.SEEK_END) - start
         content.seek(start)
+        if size <= 0 < start + size:
+            raise _at_its_end()
         return start, max(size, 0)  # the position may lie past the end
     return None, None
+
+
+def _position(content: Any) -> int:
+    """Return the position in a file, or 0 for a pipe and other content without one."""
+    try:
+        return int(content.tell())
+    except (AttributeError, OSError, TypeError, ValueError):
+        return 0
+
+
+def _at_its_end() -> InvalidArgumentError:
+    return invalid("content", "the file is at its end, so the object would be empty: call seek(0) before put")
 
 
 def _chunks(content: Any, size: int | None, progress: Progress | None, check: Callable[[], None]) -> Iterator[Any]:
@@ -114,6 +128,8 @@ def _chunks(content: Any, size: int | None, progress: Progress | None, check: Ca
             if progress:
                 progress(done, size)
         if size is None:
+            if not done and _position(content):
+                raise _at_its_end()
             check()  # the end of the body is still to be sent
         elif done < size:
             raise invalid("content", f"the file ended after {done} of {size} bytes: do not change it during the upload")

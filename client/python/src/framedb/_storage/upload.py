@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import http.client
+import io
 import re
 import ssl
 import threading
@@ -16,6 +17,7 @@ from .._transport.http import Agent, NoResponseError, Response
 from .._transport.patience import patient_response
 from .._transport.replicas import confirmed
 from .object_values import ObjectInfo
+from .spool import Spool
 
 _BUFFER_SIZE = 1 << 20
 _NETWORK_ERRORS = (OSError, http.client.HTTPException)
@@ -25,19 +27,21 @@ _FINAL_STATUS = re.compile(rb"HTTP/1\.\d [2-5]")
 class Upload:
     """Collects the bytes of one object. Once a call has failed, nothing is stored, and each later call fails too.
 
-    An object that fits the buffer is an ordinary put, which can be repeated and may take any time to write.
-    A larger one is streamed. `check_cancelled` is called before the stream's end, and may raise an error.
+    An object that fits the buffer or the spool is an ordinary put, which can be repeated and may take any time to
+    write. A larger one is streamed. `check_cancelled` is called before the stream's end, and may raise an error.
     """
 
     def __init__(
         self,
-        put_whole: Callable[[bytes], ObjectInfo],
+        put_whole: Callable[[bytes | io.FileIO], ObjectInfo],
         begin_stream: Callable[[], StreamedPut],
         check_cancelled: Callable[[], None],
+        spool_limit: int,
     ) -> None:
         self._put_whole, self._begin_stream, self._check_cancelled = put_whole, begin_stream, check_cancelled
         self._lock = threading.RLock()
         self._buffer = bytearray()
+        self._spool = Spool(spool_limit)
         self._stream: StreamedPut | None = None
         self._failure: Error | None = None
         self.size = 0
@@ -52,31 +56,56 @@ class Upload:
         """Add bytes to the object."""
         with self._step():
             if not self.has_room(len(data)):
-                self._stream = self._stream or self._begin_stream()
-                self._stream.send(self._buffer)
+                self._pass_on(self._buffer)
                 self._buffer = bytearray()
 
-            if self._stream and len(data) >= _BUFFER_SIZE:
-                self._stream.send(data)
+            if self.size + len(data) > _BUFFER_SIZE and len(data) >= _BUFFER_SIZE:
+                self._pass_on(data)
             else:
                 self._buffer += data
             self.size += len(data)
 
+    def _pass_on(self, data: bytearray | memoryview) -> None:
+        """Add bytes to the spool. Once that is full, the stream takes its place."""
+        if self._stream is None:
+            if not data or self._spool.add(data):
+                return
+
+            self._stream = self._begin_stream()
+            if file := self._spool.file:
+                file.seek(0)
+                while piece := file.read(_BUFFER_SIZE):
+                    self._stream.send(memoryview(piece))
+            self._spool.close()
+
+        self._stream.send(data)
+
     def finish(self) -> ObjectInfo:
         """Store the object."""
         with self._step(), contextlib.closing(self):
-            if self._stream is None:
+            if self.size == len(self._buffer):
                 return self._put_whole(bytes(self._buffer))
 
-            self._stream.send(self._buffer)
-            self._check_cancelled()
-            return self._stream.finish()
+            self._pass_on(self._buffer)
+            if self._stream:
+                self._check_cancelled()
+                return self._stream.finish()
+
+            assert self._spool.file is not None
+            self._spool.file.seek(0)
+            return self._put_whole(self._spool.file)
+
+    def check(self) -> None:
+        """Raise the error that has ended the upload."""
+        if self.is_over:
+            raise self._failure or Error("the upload was interrupted, or belongs to another process")
 
     def close(self) -> None:
-        """Release the buffer and the connection. The agent drops a stream that has not had its end."""
+        """Release the bytes and the connection. The agent drops a stream that has not had its end."""
         with self._lock:
             self.is_over = True
             self._buffer = bytearray()
+            self._spool.close()
             if self._stream:
                 self._stream.close()
 
@@ -88,9 +117,7 @@ class Upload:
     @contextlib.contextmanager
     def _step(self) -> Iterator[None]:
         with self._lock:
-            if self.is_over:
-                raise self._failure or Error("the upload was interrupted, or belongs to another process")
-
+            self.check()
             try:
                 yield
             except BaseException as e:

@@ -7,6 +7,7 @@ import logging
 from types import TracebackType
 from typing import Any
 
+from .exception_watch import ExceptionWatch, interrupted
 from .object_values import ObjectInfo, as_bytes
 from .upload import Upload
 
@@ -21,6 +22,7 @@ class ObjectWriter(io.BufferedIOBase):
     def __init__(self, name: str, upload: Upload) -> None:
         self.name, self._upload = name, upload
         self.info: ObjectInfo | None = None
+        self._watch = ExceptionWatch()
 
     def writable(self) -> bool:
         return True
@@ -39,12 +41,19 @@ class ObjectWriter(io.BufferedIOBase):
         return len(view)
 
     def close(self) -> None:
-        """Store the object. After a failed write, raise its error instead."""
+        """Store the object. After a failed write, or during an exception, store nothing and raise an error."""
         if self.closed:
             return
+        if cause := self._interruption():
+            self.abort()
+            raise interrupted(self.name, cause) from cause
 
         super().close()
         self._store()
+
+    def _interruption(self) -> BaseException | None:
+        """Return the exception that has cut the file short."""
+        return self._watch.passing()
 
     def _store(self) -> None:
         self.info = self._upload.finish()

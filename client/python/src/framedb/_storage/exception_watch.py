@@ -1,0 +1,56 @@
+"""Tells a file for writing that its program has failed. Wrappers call `close` then, and not the file's `__exit__`."""
+
+from __future__ import annotations
+
+import atexit
+import sys
+import weakref
+
+from .._errors import Error
+
+
+class ExceptionWatch:
+    """Notices the exceptions that arise after its creation. A file may be opened while an earlier one is handled."""
+
+    def __init__(self) -> None:
+        self._uncaught = getattr(sys, "last_value", None)
+        self._fatal: BaseException | None = None
+        self._handled: list[BaseException] = []
+        _watches.add(self)
+
+        handled = sys.exc_info()[1]
+        while handled is not None and not self._is_earlier(handled):
+            self._handled.append(handled)
+            handled = handled.__context__
+
+    def _is_earlier(self, exception: BaseException) -> bool:
+        return any(exception is earlier for earlier in self._handled)
+
+    def passing(self) -> BaseException | None:
+        """Return the new exception for which the caller runs an `except`, a `finally`, an `__exit__` or the exit."""
+        exception = sys.exc_info()[1]
+        return self._fatal if exception is None or self._is_earlier(exception) else exception
+
+    def uncaught(self) -> BaseException | None:
+        """Return the new exception that has ended the program, or a notebook's cell."""
+        exception = getattr(sys, "last_value", None)
+        return None if exception is self._uncaught else exception
+
+
+_watches: weakref.WeakSet[ExceptionWatch] = weakref.WeakSet()
+
+
+@atexit.register
+def _remember_fatal() -> None:
+    """Keep the exception that has ended the program. Python forgets it before it closes the wrappers of files."""
+    for watch in list(_watches):
+        watch._fatal = watch.uncaught()
+
+
+def interrupted(name: str, cause: BaseException) -> BaseException:
+    """Return what `close` raises in place of storing a part."""
+    message = f"{name!r} was not stored, because it was closed during {type(cause).__name__}, and may be incomplete"
+    error = Error(message, code="aborted", remedy="to store it anyway, close it after the `except` block")
+
+    # A loop that retries after each Exception must not swallow Ctrl-C.
+    return KeyboardInterrupt(str(error)) if isinstance(cause, KeyboardInterrupt) else error
