@@ -11,8 +11,8 @@ import (
 	"github.com/framedb/framedb/internal/feature"
 )
 
-// startActors runs the actors once the log is replayed. Until then the store shows
-// outdated clusters.
+// startActors runs the actors once the log is replayed and the feature level is recorded. Until
+// then the store shows outdated clusters, and follows the rules of an earlier version.
 func startActors(_ context.Context, a *agent) error {
 	var err error
 	namespace := "" // only Kubernetes resolves the clusters' services
@@ -37,10 +37,12 @@ func startActors(_ context.Context, a *agent) error {
 	}
 	a.store.HandleCalls(a.host.Handler(a.actors.Handle))
 	a.lifecycle.started("actors", a.startLoop("actors", func(ctx context.Context) error {
-		if a.store.WaitReady(ctx) != nil {
-			return nil // shutting down
+		select {
+		case <-a.hasLevel:
+			return a.actors.Run(ctx)
+		case <-ctx.Done():
+			return nil
 		}
-		return a.actors.Run(ctx)
 	}))
 	return nil
 }

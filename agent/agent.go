@@ -116,6 +116,7 @@ type agent struct {
 	// Until then the store is stale.
 	registered atomic.Bool
 	waiting    atomic.Pointer[string] // why the agent has not joined yet; nil if unknown
+	hasLevel   chan struct{}          // closed once the log is replayed, and has this version's feature level
 	failed     chan error             // receives the error of a part that stopped unexpectedly
 }
 
@@ -139,6 +140,7 @@ func Run(ctx context.Context, cfg Config, log *slog.Logger, onReady func(Config)
 		peers:     newPeers(),
 		lifecycle: lifecycle{log: log},
 		failed:    make(chan error, 8),
+		hasLevel:  make(chan struct{}),
 	}
 	a.idleness = newIdleness(a)
 	a.metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
@@ -175,6 +177,7 @@ func (a *agent) start(ctx context.Context) error {
 		openDataDir,
 		openClocks,
 		openCerts,
+		awaitOldAgents,
 		openRedisTLS,
 		openTokens,
 		listen,
@@ -209,7 +212,6 @@ func (a *agent) start(ctx context.Context) error {
 		readOwnNode,
 		register,
 		followTraits,
-		registerMaxCameras,
 		followLabel,
 		exitWhenIdle,
 	}

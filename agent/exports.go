@@ -48,7 +48,7 @@ func RecoverCommand() *cobra.Command { return commands.Recover() }
 // AddCommands adds this package's commands to the tree of cli.NewRoot, and the data format and the commit to its version.
 func AddCommands(root *cobra.Command) {
 	if root.Version != "" {
-		describeBuild(root, build{Version: root.Version, Commit: commit, DataFormat: feature.DataFormat(feature.Latest)})
+		describeBuild(root, build{Version: root.Version, Commit: commit, DataFormat: feature.Format})
 	}
 	root.AddCommand(Command(), ForwardCommand(), DoctorCommand(), CertsCommand(), DeployCommand())
 	commands.AddTransfer(root)

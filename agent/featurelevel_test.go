@@ -1,18 +1,15 @@
 package agent
 
 import (
-	"fmt"
 	"log/slog"
-	"net/http"
-	"slices"
 	"testing"
 
+	"github.com/framedb/framedb/agent/internal/datadir"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/cluster"
 	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/raftstore"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -38,55 +35,32 @@ func newLeader(t *testing.T) *agent {
 	return &agent{node: "n1", log: slog.New(slog.DiscardHandler), store: store, gossip: gossipAs(t, "n1", feature.Latest, "127.0.0.1:0")}
 }
 
-func TestFeatureWaitsForAnAgentThatIsDownUntilItsLevelIsRecorded(t *testing.T) {
+func TestFeatureLevelIsRecordedAlthoughANodeIsDown(t *testing.T) {
 	t.Parallel()
 	a := newLeader(t)
-	_, err := a.store.Propose(t.Context(), "", state.RegisterNode{Node: wire.Node{Name: "down"}})
+	dir, err := datadir.Open(t.TempDir())
 	agenttest.Must(t, err)
+	defer dir.Close(false)
+	a.dir, a.hasLevel = dir, make(chan struct{})
 
-	if got := a.features()(feature.Fleet); !slices.Equal(got, []wire.NodeName{"down"}) {
-		t.Errorf("got %v, want the agent that is down", got)
-	}
-	if recordFeatureLevel(t.Context(), a) {
-		t.Error("got the level recorded, want it to wait for the agent that is down")
-	}
-
-	_, err = a.store.Propose(t.Context(), "", state.RecordFeatureLevel{Level: int(feature.Fleet)})
+	_, err = a.store.Propose(t.Context(), "", state.RegisterNode{Node: wire.Node{Name: "down"}})
 	agenttest.Must(t, err)
-	if got := a.features()(feature.Fleet); len(got) > 0 {
-		t.Errorf("got %v at a recorded level, want no agent", got)
+	if a.features().Allows(feature.Latest) {
+		t.Error("got this version's features allowed before its level is recorded")
+	}
+
+	agenttest.Must(t, recordFeatureLevel(t.Context(), a))
+	<-a.hasLevel
+	if got := a.store.View().FeatureLevel(); got != int(feature.Latest) || !a.features().Allows(feature.Latest) {
+		t.Errorf("got the level %d, want %d with its features", got, feature.Latest)
+	}
+	if got := dir.Format(); got != feature.Format {
+		t.Errorf("got format %d in the data directory, want %d", got, feature.Format)
 	}
 }
 
-func TestFeatureLevelIsNotRecordedWhileAnOlderAgentJoins(t *testing.T) {
-	t.Parallel()
-	a := newLeader(t)
-	gossipAs(t, "joining", feature.Latest-1, "127.0.0.1:0", a.gossip.Addr())
-	polltest.Until(t, "gossip sees both agents", polltest.Holds(func() bool { return len(a.gossip.Members()) == 2 }))
-
-	if recordFeatureLevel(t.Context(), a) {
-		t.Error("got the level recorded, want it to wait for the older agent")
+func TestFeatureLevelsAreThoseOfTheStore(t *testing.T) {
+	if feature.Fleet != state.FleetLevel || feature.Cloud != state.CloudLevel {
+		t.Errorf("got the levels %d and %d, want the store's %d and %d", feature.Fleet, feature.Cloud, state.FleetLevel, state.CloudLevel)
 	}
-}
-
-func TestFeaturesOfTheAPIAndOfGroupsWaitForAnOlderAgent(t *testing.T) {
-	tiertest.Slow(t)
-	t.Parallel()
-	d := agenttest.NewDeployment(t, 1, "FRAMEDB_MAX_VOTERS=1")
-	current, older := d.Agents[0], d.Add("n2")
-	d.StartReady()
-	older.MustStop()
-	gossipAs(t, older.Name, feature.Groups-1, older.Gossip(), current.Gossip())
-
-	refuses := func(method, path, body, what string) error {
-		status, answer := current.Call(method, path, body)
-		if status != http.StatusConflict {
-			return fmt.Errorf("%s %s: got %d %v, want 409", method, path, status, answer)
-		}
-		return agenttest.ContainsAll(fmt.Sprint(answer["message"]), "must support "+what, "on n2")
-	}
-
-	// This request changes nothing while gossip has not seen the older agent.
-	polltest.Eventually(t, func() error { return refuses(http.MethodDelete, "/v1/cameras/gate", "", "it") })
-	agenttest.Must(t, refuses(http.MethodPost, "/v1/groups", `{"group":"detector","sources":["*"]}`, "recorded groups"))
 }

@@ -24,24 +24,34 @@ func (a *agent) network() certs.Network {
 
 // listen binds the addresses early, so that a second agent with the same addresses fails
 // before it changes anything. Requests wait in the backlog until serve is called.
-func listen(_ context.Context, a *agent) error {
+func listen(_ context.Context, a *agent) (err error) {
+	if a.listeners, err = listenForAPI(a); err != nil {
+		return err
+	}
+
+	tcp, unix := a.listeners[0], a.listeners[1]
+	a.cfg.Listen = tcp.Addr().String()
+	a.lifecycle.started("TCP listener", closer(tcp))
+	a.lifecycle.started("unix listener", closer(unix))
+	return nil
+}
+
+// listenForAPI binds the TCP address and the unix socket of the REST API, in that order.
+func listenForAPI(a *agent) ([]net.Listener, error) {
 	network := a.network()
 	network.Refusal = plainHTTP
 	tcp, err := network.Listen(a.cfg.Listen)
 	if err != nil {
-		return wire.InField("listen", wire.Errorf(wire.CodeConflict,
+		return nil, wire.InField("listen", wire.Errorf(wire.CodeConflict,
 			"%v: stop the program that listens there, or give another address (--listen)", err))
 	}
-	a.listeners = append(a.listeners, tcp)
-	a.cfg.Listen = tcp.Addr().String()
-	a.lifecycle.started("TCP listener", closer(tcp))
+
 	unix, err := listenUnix(a.cfg.Socket)
 	if err != nil {
-		return wire.InField("socket", err)
+		tcp.Close()
+		return nil, wire.InField("socket", err)
 	}
-	a.listeners = append(a.listeners, unix)
-	a.lifecycle.started("unix listener", closer(unix))
-	return nil
+	return []net.Listener{tcp, unix}, nil
 }
 
 // listenUnix listens on a unix socket. It creates the socket's directory, which Redis may

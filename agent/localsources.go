@@ -3,14 +3,11 @@ package agent
 import (
 	"context"
 	"errors"
-	"sync"
 	"time"
 
 	"github.com/framedb/framedb/actors/framecache"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/cluster"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/frames/clusterpool"
 	"github.com/framedb/framedb/internal/frames/metadata"
 	"github.com/framedb/framedb/raftstore/state"
@@ -20,48 +17,12 @@ import (
 type localSources struct {
 	agent *agent
 	pool  *clusterpool.Pool
-	older *olderAgents
-}
-
-// olderAgents tells whether a live agent lacks local sources. Its consumers would lose their
-// frames, and it accepts such a mapping without a check.
-type olderAgents struct {
-	mu      sync.Mutex
-	changed <-chan struct{} // closed when found is outdated
-	found   bool
-}
-
-// memberList is the part of gossip that olderAgents follows.
-type memberList interface {
-	Changed() <-chan struct{}
-	Members() []cluster.Member
-}
-
-// exist is called for each frame, so it reads the members only after a change.
-func (o *olderAgents) exist(gossip memberList) bool {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.changed != nil {
-		select {
-		case <-o.changed:
-		default:
-			return o.found
-		}
-	}
-	o.changed = gossip.Changed()
-	agents := feature.Agents{Members: memberLevels(gossip.Members())}
-	o.found = len(agents.Below(feature.Video, feature.Running)) > 0
-	return o.found
 }
 
 func (l localSources) Node() wire.NodeName { return l.agent.node }
 
 func (l localSources) Keeps(name wire.ClusterName, source wire.SourceID) bool {
-	if !isLocalOn(l.agent.store.View(), l.agent.node, name, source) {
-		return false
-	}
-	gossip := l.agent.peers.known()
-	return gossip != nil && !l.older.exist(gossip)
+	return isLocalOn(l.agent.store.View(), l.agent.node, name, source)
 }
 
 // isLocalOn reports whether a source that writes to a cluster is local on a node. It also checks
@@ -106,7 +67,7 @@ func openFrameCache(_ context.Context, a *agent) error {
 	pool := clusterpool.New(frames.Config{Password: a.password, Sentinels: a.sentinels, Logger: a.log}, nil)
 	store, err := framecache.New(framecache.Config{
 		Limit: limit, Masters: masters, Password: a.password, TLS: a.redisTLS, Logger: a.log, Registerer: a.metrics, Crashes: a.crashes,
-		Local: localSources{a, pool, new(olderAgents)},
+		Local: localSources{a, pool},
 	})
 	if err != nil {
 		return err

@@ -8,7 +8,6 @@ import (
 	"github.com/framedb/framedb/agent/internal/health"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/tiertest"
@@ -135,14 +134,6 @@ func TestMaxMemoryFollowsALimitWhileTheAgentRuns(t *testing.T) {
 func TestMaxMemoryStaysWhereItMustNotFollow(t *testing.T) {
 	t.Parallel()
 	for name, shrink := range map[string]func(*testing.T, *agent) error{
-		"beside an older agent, which would apply the command differently": func(t *testing.T, a *agent) error {
-			_, err := a.store.Propose(t.Context(), "", state.RegisterNode{Node: wire.Node{Name: "older", Memory: 1 << 30}})
-			agenttest.Must(t, err)
-			_, err = a.store.Propose(t.Context(), "", state.RecordFeatureLevel{Level: int(feature.Buckets - 1)})
-			agenttest.Must(t, err)
-
-			return a.propose(t.Context(), 1<<30)
-		},
 		"on Kubernetes, where pods would restart": func(t *testing.T, a *agent) error {
 			a.driver = namedDriver{name: "kubernetes"}
 			return a.propose(t.Context(), 1<<30)

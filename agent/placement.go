@@ -9,7 +9,6 @@ import (
 	"github.com/framedb/framedb/internal/disk/freespace"
 	"github.com/framedb/framedb/internal/fleet/placement"
 	"github.com/framedb/framedb/internal/frames/clusterpool"
-	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/internal/video"
 	"github.com/framedb/framedb/internal/video/recording"
 	"github.com/framedb/framedb/raftstore"
@@ -85,28 +84,4 @@ func (a *agent) seesPicture(ctx context.Context, source wire.SourceID) (sees boo
 
 	camera.Run(ctx)
 	return sees
-}
-
-// registerMaxCameras registers the node again, with its max_cameras, once all agents know that field.
-func registerMaxCameras(_ context.Context, a *agent) error {
-	if a.cfg.MaxCameras == 0 {
-		return nil
-	}
-
-	a.runLoop("registration of max_cameras", func(ctx context.Context) {
-		for ctx.Err() == nil {
-			v := a.store.View()
-			self, registered := v.Node(a.node)
-			if !v.HasFleet() || !registered || self.MaxCameras != 0 {
-				_ = v.Changed(ctx)
-				continue
-			}
-
-			if err := a.propose(ctx, a.nodeMemory()); err != nil && ctx.Err() == nil {
-				a.log.Warn("the node's max_cameras is not registered yet", "err", err)
-			}
-			retry.Sleep(ctx, registerPause)
-		}
-	})
-	return nil
 }

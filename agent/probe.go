@@ -39,21 +39,30 @@ func (a *agent) probeReady(ctx context.Context, addr string) int {
 
 // askReady is like probeReady, and also returns the response's header.
 func (a *agent) askReady(ctx context.Context, addr string) (int, http.Header) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/readyz", nil)
+	res, err := getReady(ctx, a, addr, a.store.Deployment())
 	if err != nil {
 		return 0, nil
 	}
-	req.Header.Set(wire.HeaderDeployment, a.store.Deployment())
+	return res.StatusCode, res.Header
+}
+
+// getReady returns the response of a deployment's agent to /readyz, without its body.
+func getReady(ctx context.Context, a *agent, addr, deployment string) (*http.Response, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/readyz", nil)
+	if err != nil {
+		return nil, err
+	}
+	req.Header.Set(wire.HeaderDeployment, deployment)
 	network := a.network()
 	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
 		return network.Dial(ctx, addr)
 	}}
 	res, err := transport.RoundTrip(req)
 	if err != nil {
-		return 0, nil
+		return nil, err
 	}
-	defer res.Body.Close()
-	return res.StatusCode, res.Header
+	res.Body.Close()
+	return res, nil
 }
 
 // redisAnswers reports whether a member of a cluster responds on its port.

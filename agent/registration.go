@@ -10,7 +10,6 @@ import (
 	"github.com/framedb/framedb/agent/internal/health"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/process"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/fleet/maxmemory"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/raftstore/state"
@@ -19,8 +18,7 @@ import (
 const (
 	// registerPause separates attempts to register. An election takes a second or two.
 	registerPause = 250 * time.Millisecond
-	// memoryPause is the interval for checking the node's memory, and whether an upgrade has
-	// finished, in case gossip reports no change.
+	// memoryPause is the interval for checking the node's memory.
 	memoryPause = 10 * time.Second
 )
 
@@ -33,54 +31,59 @@ func register(ctx context.Context, a *agent) error {
 	if err := awaitJoin(ctx, a); err != nil {
 		return err
 	}
-	// This comes first, so that a new deployment has its level when its agents are ready.
-	if err := followFeatureLevel(ctx, a); err != nil {
+	if err := recordFeatureLevel(ctx, a); err != nil {
 		return err
 	}
-	memory := int64(0)
-	if a.features().Allows(feature.Memory) {
-		memory = a.nodeMemory()
-	}
-	if err := a.propose(ctx, memory); err != nil {
+	if err := a.propose(ctx, a.nodeMemory()); err != nil {
 		return err
 	}
 	a.runLoop("registration", a.followMemory)
 	return nil
 }
 
-// propose registers the node. A memory of 0 omits that field.
+// propose registers the node.
 func (a *agent) propose(ctx context.Context, memory int64) error {
 	self := state.RegisterNode{Node: wire.Node{
 		Name: a.node, Address: a.reachable(a.cfg.Listen), Socket: a.cfg.Socket, SocketDir: a.cfg.SocketDir,
-		DataID: a.store.DataID(), Version: version, Driver: a.driver.Name(), Memory: memory,
+		DataID: a.store.DataID(), Version: version, Driver: a.driver.Name(), Memory: memory, MaxCameras: a.cfg.MaxCameras,
 	}}
+
+	err := proposeOnceLed(ctx, a, func() state.Command {
+		view := a.store.View()
+		registered, _ := view.Node(a.node)
+		self.Node.Tags = nodeTags(a)
+		a.traits(registered).setIn(&self.Node)
+		self.DefaultMaxMemory = followingMaxMemory(view, &self.Node)
+		return self
+	})
+	if err != nil {
+		return err
+	}
+
+	for cluster, limit := range self.DefaultMaxMemory {
+		a.log.Warn("the default max_memory follows the node's memory", "cluster", cluster, "max_memory", limit, "memory", memory)
+	}
+	return nil
+}
+
+// proposeOnceLed waits for a leader, and proposes a command that may be repeated. It builds the
+// command anew for each leader.
+func proposeOnceLed(ctx context.Context, a *agent, build func() state.Command) error {
 	for {
 		if err := a.store.WaitReady(ctx); err != nil {
 			return err
 		}
-		self.Node.Tags = nodeTags(a)
-		if a.store.View().HasFleet() {
-			self.Node.MaxCameras = a.cfg.MaxCameras
-		}
-		if view := a.store.View(); view.HasCloud() {
-			registered, _ := view.Node(a.node)
-			a.traits(registered).setIn(&self.Node)
-		}
-		if a.features().Allows(feature.Buckets) {
-			self.DefaultMaxMemory = followingMaxMemory(a.store.View(), &self.Node)
-		}
-		_, err := a.store.Propose(ctx, "", self)
+
+		_, err := a.store.Propose(ctx, "", build())
 		switch {
 		case err == nil:
-			for cluster, limit := range self.DefaultMaxMemory {
-				a.log.Warn("the default max_memory follows the node's memory", "cluster", cluster, "max_memory", limit, "memory", memory)
-			}
 			return nil
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case !errors.Is(err, wire.ErrNoLeader) && !errors.Is(err, wire.ErrOutcomeUnknown):
 			return err
 		}
+
 		a.log.Info("lost the leader while registering this node; retrying", "err", err)
 		if !retry.Sleep(ctx, registerPause) {
 			return ctx.Err()
@@ -106,23 +109,17 @@ func nodeTags(a *agent) (tags []wire.NodeTag) {
 	return tags
 }
 
-// followMemory registers the node again when its memory differs from the registered one. That is so
-// when a limit is changed, and when the last agent that did not know the field has been upgraded.
+// followMemory registers the node again when its memory differs from the registered one, as after
+// a change of its limit.
 func (a *agent) followMemory(ctx context.Context) {
 	for ctx.Err() == nil {
-		changed := a.gossip.Changed()
 		self, registered := a.store.View().Node(a.node)
-		if memory := a.nodeMemory(); registered && self.Memory != memory && a.features().Allows(feature.Memory) {
+		if memory := a.nodeMemory(); registered && self.Memory != memory {
 			if err := a.propose(ctx, memory); err != nil && ctx.Err() == nil {
 				a.log.Warn("the node's memory is not registered yet", "err", err)
 			}
 		}
-
-		select {
-		case <-changed:
-		case <-time.After(memoryPause):
-		case <-ctx.Done():
-		}
+		retry.Sleep(ctx, memoryPause)
 	}
 }
 

@@ -41,16 +41,14 @@ func TestRegistrationFollowsTheNode(t *testing.T) {
 		})
 	}
 
-	// An older agent would drop the fields.
 	spot := kubernetes.NodeState{Exists: true, Labels: map[string]string{"spot": ""}}
 	a.ownNode.set(spot)
 	agenttest.Must(t, a.propose(t.Context(), 0))
-	await(traits{})
+	await(traits{ephemeral: true})
 
 	agenttest.Must(t, followTraits(context.Background(), a))
 	t.Cleanup(func() { agenttest.Must(t, a.lifecycle.stop()) })
 	propose(state.RecordFeatureLevel{Level: state.CloudLevel})
-	await(traits{ephemeral: true})
 
 	a.ownNode.set(kubernetes.NodeState{Exists: true, Cordoned: true, ControlPlane: true})
 	await(traits{cordoned: true, controlPlane: true})

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/peers/deadpeer"
 	"github.com/framedb/framedb/internal/storage/caller"
 )
@@ -38,6 +39,8 @@ type agent struct {
 	needsNoToken *atomic.Bool
 	// anyFound is agents.anyFound.
 	anyFound *atomic.Bool
+	// isOlder is the finding of the latest probe: see [agents.current].
+	isOlder atomic.Bool
 
 	// The lock of agents guards the remaining fields.
 
@@ -133,6 +136,8 @@ func isLocal(host string) bool {
 var (
 	errNoToken   = errors.New("it requires a token, so this program waits for the unix socket of its own agent")
 	errSpeaksTLS = errors.New("it speaks TLS, which needs its CA file in " + EnvCACert)
+	// errOlderAgent is returned when the agent has an earlier data format than this client.
+	errOlderAgent = errors.New("the agent is older than this program")
 )
 
 // ready probes the agent. Any error other than a transportError means that the agent is
@@ -162,7 +167,12 @@ func (ag *agent) askReady(ctx context.Context) error {
 		return err
 	}
 	defer res.Body.Close()
+
+	isOlder := feature.IsOlderAgent(res)
+	ag.isOlder.Store(isOlder)
 	switch {
+	case isOlder:
+		return errOlderAgent
 	case res.StatusCode >= http.StatusInternalServerError:
 		return errorOfResponse(ag, res)
 	case res.StatusCode >= http.StatusBadRequest:

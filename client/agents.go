@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"net/http"
 	"os"
@@ -15,6 +16,7 @@ import (
 	"github.com/framedb/framedb/client/certs"
 	"github.com/framedb/framedb/client/token"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/personal"
 )
 
@@ -114,15 +116,30 @@ func (a *agents) close() {
 	}
 }
 
-// current returns the agent for the next call, or a transportError if none responds. If no
-// agent is ready, it prefers an agent that reports why it is not ready, and otherwise
-// keeps the active agent.
+// current returns the agent for the next call, as choose does. It refuses an older agent, which
+// would ignore what it does not know, and so could report success for another thing than was asked.
 func (a *agents) current(ctx context.Context) (*agent, error) {
+	chosen, err := a.choose(ctx)
+	if err != nil || !chosen.isOlder.Load() {
+		return chosen, err
+	}
+
+	remedy := "upgrade the agents before the programs"
+	if a.home != "" {
+		remedy = "end it with `framedb agent stop`, and the next call starts the new version"
+	}
+	return nil, fmt.Errorf("%w: %w", errOlderAgent, wire.Errorf(wire.CodeConflict, "%s lacks data format %d: %s", chosen.addr, feature.Format, remedy))
+}
+
+// choose returns an agent of any version, or a transportError if none responds. If no
+// agent is ready, it prefers an agent that reports why it is not ready, and otherwise
+// keeps the active agent. It asks an older agent again each time, to notice its upgrade.
+func (a *agents) choose(ctx context.Context) (*agent, error) {
 	if err := a.lock(ctx); err != nil {
 		return nil, err
 	}
 	defer a.unlock()
-	if a.active != nil && time.Now().Before(a.refreshAt) {
+	if a.active != nil && time.Now().Before(a.refreshAt) && !a.active.isOlder.Load() {
 		return a.active, nil
 	}
 	if err := a.startPersonalLocked(ctx); err != nil {
@@ -197,6 +214,7 @@ func (a *agents) refreshLocked(ctx context.Context) {
 	}
 	socket := a.socketAgent(s.Socket)
 	socket.node, socket.deployment = s.Node, s.Deployment
+	socket.isOlder.Store(a.active.isOlder.Load())
 	unused := socket
 	if same, err := socket.status(ctx); err == nil && same.Node == s.Node && same.StartedAt.Equal(s.StartedAt) {
 		unused, a.socket, a.active = a.socket, socket, socket

@@ -17,6 +17,7 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/proctest"
 )
@@ -160,6 +161,7 @@ func TestDiscoveryWaitEndsWithContext(t *testing.T) {
 			close(asked)
 			<-release
 		}
+		feature.Announce(w.Header())
 		ok([]wire.Cluster{})(w, r)
 	}))
 	t.Cleanup(s.Close)

@@ -67,7 +67,7 @@ func (c *Client) Close() {
 //
 // Errors: ErrUnavailable (no agent is reachable).
 func (c *Client) Addr(ctx context.Context) (string, error) {
-	agent, err := c.agents.current(ctx)
+	agent, err := c.agents.choose(ctx)
 	if err != nil {
 		return "", callError(ctx, err, false)
 	}

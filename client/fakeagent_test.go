@@ -13,6 +13,7 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/testkit/proctest"
 )
 
@@ -29,6 +30,8 @@ type fakeAgent struct {
 	status wire.Status // served outside the script, like /readyz
 	// unready answers /readyz, if not nil.
 	unready http.HandlerFunc
+	// isOlder makes /readyz omit the data format.
+	isOlder atomic.Bool
 	// staleness, in milliseconds, and index describe its state in each answer.
 	staleness, index atomic.Int64
 	// session answers /v1/session, if not nil.
@@ -65,6 +68,10 @@ func (f *fakeAgent) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		ok(f.status)(w, r)
 		return
 	case "/readyz":
+		if !f.isOlder.Load() {
+			feature.Announce(w.Header())
+		}
+		w.Header().Set("Content-Type", "application/json")
 		if f.unready != nil {
 			f.unready(w, r)
 			return

@@ -12,5 +12,5 @@ import (
 //
 // Errors: ErrNotFound (the agent is too old to support this call).
 func (c *Client) Findings(ctx context.Context) ([]wire.Finding, error) {
-	return doJSON[[]wire.Finding](ctx, c, newRequest(http.MethodGet, "/v1/findings"))
+	return doJSON[[]wire.Finding](ctx, c, newRequest(http.MethodGet, "/v1/findings").ofAnyVersion())
 }

@@ -19,7 +19,7 @@ const (
 //
 // Errors: ErrUnavailable (no response, or the server is not an agent).
 func (c *Client) Ping(ctx context.Context) error {
-	health, err := c.sendFor(ctx, newRequest(http.MethodGet, "/healthz"), -1)
+	health, err := c.sendFor(ctx, newRequest(http.MethodGet, "/healthz").ofAnyVersion(), -1)
 	var report wire.HealthReport
 	if err == nil && (json.Unmarshal(health, &report) != nil || report.Status != "ok") {
 		err = wire.Errorf(wire.CodeUnavailable, "the response is not from FrameDB: is the address right?")
@@ -32,7 +32,7 @@ func (c *Client) Ping(ctx context.Context) error {
 
 // Status returns the agent's summary of the deployment.
 func (c *Client) Status(ctx context.Context) (wire.Status, error) {
-	return doJSON[wire.Status](ctx, c, newRequest(http.MethodGet, "/v1/status"))
+	return doJSON[wire.Status](ctx, c, newRequest(http.MethodGet, "/v1/status").ofAnyVersion())
 }
 
 // Agents returns all agents that the responding agent knows, including dead ones.
@@ -52,7 +52,7 @@ func (c *Client) Credentials(ctx context.Context) (string, error) {
 
 // Nodes returns the registered nodes, sorted by name.
 func (c *Client) Nodes(ctx context.Context) ([]wire.Node, error) {
-	return doJSON[[]wire.Node](ctx, c, stateRead(nodesPath))
+	return doJSON[[]wire.Node](ctx, c, stateRead(nodesPath).ofAnyVersion())
 }
 
 // LabelNode sets a node's label, which acts as an additional node tag. An empty label

@@ -11,7 +11,7 @@ const raftPath = "/v1/raft"
 
 // Raft returns the responding agent's view of Raft.
 func (c *Client) Raft(ctx context.Context) (wire.RaftStatus, error) {
-	return doJSON[wire.RaftStatus](ctx, c, newRequest(http.MethodGet, raftPath))
+	return doJSON[wire.RaftStatus](ctx, c, newRequest(http.MethodGet, raftPath).ofAnyVersion())
 }
 
 // TransferLeadership makes another voter the leader and returns once the responding agent

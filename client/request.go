@@ -38,6 +38,8 @@ type request struct {
 	freshness *freshness
 	// only, if not nil, is the one agent that can answer.
 	only *agent
+	// anyVersion means that the call only describes the agents, and so works with an older one.
+	anyVersion bool
 	// once forbids a retry after an unknown outcome.
 	once bool
 	// err is the first validation error. It prevents sending.
@@ -49,6 +51,12 @@ func newRequest(method, path string) request { return request{method: method, pa
 // stateRead returns a read that may leave an agent without a leader.
 func stateRead(path string) request {
 	return request{method: http.MethodGet, path: path, readsState: true}
+}
+
+// ofAnyVersion lets an older agent answer. framedb status and framedb doctor need that before an upgrade.
+func (r request) ofAnyVersion() request {
+	r.anyVersion = true
+	return r
 }
 
 // at validates a name and appends it to the path. Invalid names such as "" and ".." could

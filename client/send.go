@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"math"
 	"math/rand/v2"
@@ -57,12 +58,17 @@ func (c *Client) sendFor(ctx context.Context, r request, limit time.Duration) ([
 	if !r.changes() && ctx.Value(consistentKey{}) != nil {
 		r = r.with("consistent", "true")
 	}
+	choose := c.agents.current
+	if r.anyVersion {
+		choose = c.agents.choose
+	}
+
 	pauses := newBackoff(limit, maxPause)
 	unknown := false // an attempt may have taken effect
 	for {
-		agent, err := c.agents.current(ctx)
+		agent, err := choose(ctx)
 		if err != nil {
-			if pauses.next(ctx, 1, 0) {
+			if !errors.Is(err, errOlderAgent) && pauses.next(ctx, 1, 0) {
 				continue
 			}
 			return nil, callError(ctx, err, unknown)

@@ -38,7 +38,7 @@ func (t agentTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	for {
 		agent, err := c.agents.current(ctx)
 		if err != nil {
-			if pauses.next(ctx, 1, 0) {
+			if !errors.Is(err, errOlderAgent) && pauses.next(ctx, 1, 0) {
 				continue
 			}
 			return nil, callError(ctx, err, false)

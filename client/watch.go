@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"iter"
 	"net/http"
 	"strconv"
@@ -73,6 +74,9 @@ func (w *watch) run(ctx context.Context) error {
 		tries, after := 1, time.Duration(0)
 		isDetour := w.next != nil
 		agent, err := w.chooseAgent(ctx)
+		if errors.Is(err, errOlderAgent) {
+			return err
+		}
 		if err == nil {
 			w.progressed, w.skip = false, w.begun
 			if err = w.follow(ctx, agent); err == nil {

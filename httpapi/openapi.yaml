@@ -3109,6 +3109,7 @@ paths:
       operationId: ready
       tags: [agent]
       summary: Readiness check
+      description: The header X-Framedb-Data-Format has the agent's data format, also while it is not ready.
       responses: {'200': *health, default: *failure}
   /metrics:
     get:

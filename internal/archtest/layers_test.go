@@ -39,7 +39,7 @@ var carried = []string{
 	"internal/frames/framekeys", "internal/frames/framewrite", "internal/frames/groupstore", "internal/frames/metadata",
 	"internal/frames/redismaster", "internal/frames/resp",
 	"internal/jobs/jobwire", "internal/jobs/rate",
-	"internal/buffers", "internal/peers/clocks", "internal/peers/deadpeer", "internal/personal", "internal/peers/reach", "internal/peers/serverid", "internal/retry", "internal/text/textfile",
+	"internal/buffers", "internal/feature", "internal/peers/clocks", "internal/peers/deadpeer", "internal/personal", "internal/peers/reach", "internal/peers/serverid", "internal/retry", "internal/text/textfile",
 	"internal/replication/replicawait", "internal/text/units",
 }
 
@@ -87,7 +87,7 @@ var layers = []layer{
 	{"internal/testkit/runtest",
 		[]string{"actors/groups", "actors/ingest", "client", "httpapi", "internal/frames", "internal/testkit", "raftstore/state"},
 		"it serves runs in the tests of the client, which must not carry the drivers"},
-	{"internal/testkit", []string{"client", "httpapi", agentParts, "internal/jobs/jobwire", "internal/peers/serverid", "internal/storage", "raftstore"},
+	{"internal/testkit", []string{"client", "httpapi", agentParts, "internal/feature", "internal/jobs/jobwire", "internal/peers/serverid", "internal/storage", "raftstore"},
 		"only tests import it"},
 	{"internal/bench",
 		[]string{"client", "internal/disk", "internal/storage/pool", "internal/storage/sqlstore", "internal/testkit/s3test",

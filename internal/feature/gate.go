@@ -6,8 +6,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Gate returns the registered agents that may lack a level, as [Agents.Below] does. It must be safe
-// for concurrent use.
+// Gate returns the agents that may lack a level. It must be safe for concurrent use.
 type Gate func(Level) []wire.NodeName
 
 // Allows reports whether a level may be used.

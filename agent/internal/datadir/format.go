@@ -21,14 +21,16 @@ func checkFormat(path string) error { return RefuseFormat(path, storedFormat(pat
 
 // RefuseFormat returns an ErrConflict if the data in a directory has a format that this version does not know.
 func RefuseFormat(path string, format int) error {
-	known := feature.DataFormat(feature.Latest)
-	if format <= known {
+	if format <= feature.Format {
 		return nil
 	}
 
 	return wire.InField("data_dir", wire.Errorf(wire.CodeConflict,
-		"%s has data format %d, but this version of FrameDB knows only up to %d. The data is intact: start the newer version again", path, format, known))
+		"%s has data format %d, but this version of FrameDB knows only up to %d. The data is intact: start the newer version again", path, format, feature.Format))
 }
+
+// Format returns the format that [Dir.KeepFormat] has noted, or 0.
+func (d *Dir) Format() int { return storedFormat(d.path) }
 
 // KeepFormat notes that all agents have reached a format. It never lowers the note.
 func (d *Dir) KeepFormat(format int) error {

@@ -7,6 +7,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -15,7 +16,8 @@ func (s *Service) Health(*gin.Context) (web.Reply, error) {
 	return web.OK(wire.HealthReport{Status: "ok"})
 }
 
-func (s *Service) Ready(*gin.Context) (web.Reply, error) {
+func (s *Service) Ready(c *gin.Context) (web.Reply, error) {
+	feature.Announce(c.Writer.Header())
 	if s.cfg.Stopping.Err() != nil {
 		return web.Reply{}, web.RetryableError(wire.CodeUnavailable, "the agent is stopping")
 	}

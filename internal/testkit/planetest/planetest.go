@@ -14,6 +14,7 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/testkit/proctest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
@@ -44,7 +45,10 @@ func Start(t *testing.T) *Plane {
 		defer p.mu.Unlock()
 		Answer(wire.Status{Node: "node1", Index: p.index, Members: p.agents})(w, r)
 	})
-	mux.HandleFunc("GET /readyz", Answer(wire.HealthReport{Status: "ready"}))
+	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
+		feature.Announce(w.Header())
+		Answer(wire.HealthReport{Status: "ready"})(w, r)
+	})
 	mux.HandleFunc("GET /v1/credentials", Answer(wire.Credentials{Password: redistest.Password}))
 	mux.HandleFunc("GET /v1/sources/{source}", p.source)
 	mux.HandleFunc("GET /v1/events", p.stream)

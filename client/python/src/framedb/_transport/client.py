@@ -18,7 +18,7 @@ from .._errors import Error, OutcomeUnknownError, PermissionDeniedError, Unavail
 from .._fork import register
 from .._values import json_default
 from .detour import STATE_ROUTE, Detour
-from .http import Agent, Body, NoResponseError, Response
+from .http import Agent, Body, NoResponseError, OlderAgentError, Response
 from .settings import Address, Settings, is_local_socket
 
 T = TypeVar("T")
@@ -215,10 +215,14 @@ class Client:
 
         alive: Agent | None = None
         refusing: Agent | None = None
+        older: OlderAgentError | None = None
         first_error: NoResponseError | None = None
         for agent in self.agents():
             try:
                 self._probe(agent)
+            except OlderAgentError as e:
+                older = older or e
+                continue
             except NoResponseError as e:
                 agent.failed_at = time.monotonic()
                 first_error = e if e.denied else first_error or e
@@ -235,6 +239,9 @@ class Client:
                 continue
             alive = agent
             break
+
+        if older and alive is None:
+            raise older
 
         self._found |= alive is not None
         if not self._found:

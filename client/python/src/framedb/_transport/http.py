@@ -14,7 +14,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, TypeAlias
 from urllib.parse import unquote
 
-from .._errors import Error, UnavailableError, error_from_json
+from .._errors import ConflictError, Error, UnavailableError, error_from_json
 from .dead_peer import keep_alive
 from .localpool import Pool
 from .patience import patient_response
@@ -23,6 +23,7 @@ from .settings import Address, Settings, dial_unix, read_token
 Body: TypeAlias = "bytes | bytearray | memoryview | Iterable[bytes | memoryview] | None"
 
 DESCRIPTOR_HEADER = "X-Framedb-Descriptor"  # asks for an object's file, on the unix socket
+DATA_FORMAT = 14  # as Go's feature.Format
 
 _AGENT_NAME = "framedb-agent"  # in each agent's certificate, whatever its address
 _CONNECT_TIMEOUT = 1.0
@@ -48,6 +49,18 @@ class NoResponseError(UnavailableError):
 
     def __reduce__(self) -> tuple[Any, ...]:
         return UnavailableError, (self.message,)
+
+
+class OlderAgentError(ConflictError):
+    """The agent has an earlier data format than this package, and would ignore what it does not know."""
+
+
+def _is_older_agent(ready: http.client.HTTPResponse) -> bool:
+    """Judge a response to /readyz. A refusal or a proxy's error page says nothing about the agent."""
+    if ready.status not in (200, 503) or ready.headers.get_content_type() != "application/json":
+        return False
+    announced = ready.headers.get("X-Framedb-Data-Format", "")
+    return not announced.isdecimal() or int(announced) < DATA_FORMAT
 
 
 class Response:
@@ -189,6 +202,9 @@ class Agent:
         if response.status == 401 and _repeatable(body) and self.has_new_token():
             connection.close()
             connection, response = self._exchange(method, target, body, headers, timeout, once)
+        if target == "/readyz" and _is_older_agent(response):
+            connection.close()
+            raise self._refusal_of_older()
         if method == "GET":
             self._note_freshness(response.headers)
         if response.status < 400:
@@ -200,6 +216,14 @@ class Agent:
             raise NoResponseError(self, e, sent=True) from e
         self.release(connection, response)
         raise self.decode_error(response.status, response.headers, failure)
+
+    def _refusal_of_older(self) -> OlderAgentError:
+        remedy = "upgrade the agents before the programs"
+        if self.address.is_personal:
+            remedy = "end it with `framedb agent stop`, and the next call starts the new version"
+        return OlderAgentError(
+            f"the agent is older than this program: {self.address} lacks data format {DATA_FORMAT}", remedy=remedy
+        )
 
     def _note_freshness(self, headers: http.client.HTTPMessage) -> None:
         if (staleness := headers.get("X-Framedb-Staleness", "")).isdecimal():
