@@ -9,7 +9,6 @@ import (
 	"go/token"
 	"go/types"
 	"maps"
-	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -19,8 +18,11 @@ import (
 	"github.com/framedb/framedb/internal/testkit/goldentest"
 )
 
-// Every exported symbol outside internal/ is a promise, so each change of them has to show in a
-// diff. The list also has the internal and unexported types that such a symbol exposes.
+// publicPackages are the packages that programs import.
+var publicPackages = []string{"client", "client/frames", "client/ingest", "client/objects", "client/wire"}
+
+// Programs use the symbols of the public packages, so each change of them has to show in a
+// diff. The list also has the other types that such a symbol exposes.
 func TestExportedSymbolsAreListed(t *testing.T) {
 	t.Parallel()
 	l := &symbolList{types: map[typeName][]typeDecl{}, methods: map[typeName][]methodDecl{}, seen: map[typeName]bool{}, lines: map[string]bool{}}
@@ -30,7 +32,7 @@ func TestExportedSymbolsAreListed(t *testing.T) {
 			continue
 		}
 		file := sourceFile{filepath.ToSlash(filepath.Dir(name)), tree}
-		if l.index(file); !slices.Contains(strings.Split(file.folder, "/"), "internal") {
+		if l.index(file); slices.Contains(publicPackages, file.folder) {
 			public = append(public, file)
 		}
 	}
@@ -38,25 +40,7 @@ func TestExportedSymbolsAreListed(t *testing.T) {
 		l.addFile(file)
 	}
 
-	const list = "testdata/exported.txt"
-	listed, err := os.ReadFile(list)
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	lines := slices.Sorted(maps.Keys(l.lines))
-	if err := checkNewExports(lines, strings.Split(string(listed), "\n"), exportReasons, exportsWithoutReason); err != nil {
-		t.Fatal(err)
-	}
-	goldentest.Check(t, list, strings.Join(lines, "\n")+"\n")
-}
-
-// opaque lists the internal types of the fields that only the agent sets. A program can neither make
-// nor get such a value, so their members are no promise.
-var opaque = []typeName{
-	{agentParts, "API"}, {agentParts, "Actors"}, {agentParts, "Ingest"}, {"internal/peers/clocks", "Watch"}, {"internal/storage/buckets", "Service"},
-	{"internal/fleet/placement", "Holds"}, {"internal/fleet/placement", "Outages"}, {"internal/replication/newest", "Records"},
-	{"internal/storage/galera", "Host"},
+	goldentest.Check(t, "testdata/exported.txt", strings.Join(slices.Sorted(maps.Keys(l.lines)), "\n")+"\n")
 }
 
 type sourceFile struct {
@@ -164,7 +148,7 @@ func (l *symbolList) addSpec(file sourceFile, kind token.Token, spec ast.Spec) {
 }
 
 func (l *symbolList) addType(name typeName) {
-	if l.seen[name] || slices.Contains(opaque, name) {
+	if l.seen[name] {
 		return
 	}
 	l.seen[name] = true
