@@ -16,7 +16,8 @@ func TestVersionNamesTheDataFormatOfTheManual(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	formats := regexp.MustCompile(`(?m)^\| (\d+) \|`).FindAllStringSubmatch(string(page), -1)
+	table, _, _ := strings.Cut(string(page), "## Older stored data")
+	formats := regexp.MustCompile(`(?m)^\| (\d+) \|`).FindAllStringSubmatch(table, -1)
 	want := "framedb version v1.2.3 (data format " + formats[len(formats)-1][1] + ")\n"
 	for _, arg := range []string{"version", "--version"} {
 		root := cli.NewRoot("v1.2.3")

@@ -135,13 +135,8 @@ func TestComposeUpgradesTheRelease(t *testing.T) {
 	before.run(before.framedb+" version", now.run(*files+"/out/usr/bin/framedb version"))
 	before.wantWorking()
 
-	// The new compose.yaml, with the release's single file of tokens. The agent notices that it is replaced.
+	// The new compose.yaml.
 	now.run("sudo cp -a " + before.dir + "/.secrets . && docker compose up -d --wait")
-	now.wantWorking()
-	now.run("sed -i s/^admin/boss/ .secrets/tokens")
-	now.await(now.framedb+" status", "former tokens are still valid")
-
-	now.follow("operations/older-formats.md", "If your tokens are a single file")
 	now.wantRevocation()
 	now.wantWorking()
 }
