@@ -35,7 +35,7 @@ func startActors(_ context.Context, a *agent) error {
 	if err != nil {
 		return err
 	}
-	a.store.HandleCalls(a.host.Handler(a.actors.Handle))
+	a.store.HandleCalls(passwordHandler(a, a.host.Handler(a.actors.Handle)))
 	a.lifecycle.started("actors", a.startLoop("actors", func(ctx context.Context) error {
 		select {
 		case <-a.hasLevel:

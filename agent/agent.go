@@ -39,6 +39,7 @@ import (
 	"github.com/framedb/framedb/internal/fleet/deletednodes"
 	"github.com/framedb/framedb/internal/fleet/placement"
 	"github.com/framedb/framedb/internal/peers/clocks"
+	"github.com/framedb/framedb/internal/peers/peerauth"
 	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/internal/storage/copies"
 	"github.com/framedb/framedb/internal/storage/pool"
@@ -63,29 +64,32 @@ type agent struct {
 	idleness  *launcher.Idleness // nil unless the agent is personal
 	exit      context.CancelFunc // ends Run without an error
 
-	dir       *datadir.Dir
-	node      wire.NodeName
-	password  string
-	passwords passwordFiles
-	certs     *certs.Certs         // nil without TLS
-	authority *redisdial.Authority // nil without TLS
-	redisTLS  *deploy.TLS          // nil without TLS
-	tokens    *httpapi.Tokens      // nil without authentication
-	listeners []net.Listener
-	s3        net.Listener // nil without s3_listen
-	store     *raftstore.Store
-	gossip    *cluster.Cluster
-	peers     *peers
-	driver    deploy.Driver
-	kube      *kubernetes.Driver // nil unless driver is the Kubernetes driver
-	storage   deploy.StorageDriver
-	inPod     *podDatabases   // nil unless driver is the Kubernetes driver
-	processes *process.Driver // is driver, or runs the databases of inPod
-	rejoining copies.Rejoining
-	sentinels *sentinel.Client
-	buckets   *buckets.Service
-	objects   *pool.Pool
-	damaged   damage.Objects
+	dir         *datadir.Dir
+	node        wire.NodeName
+	secret      peerauth.Secret
+	prover      *peerauth.Prover
+	raftNetwork peerauth.Network
+	password    string
+	passwords   passwordFiles
+	certs       *certs.Certs         // nil without TLS
+	authority   *redisdial.Authority // nil without TLS
+	redisTLS    *deploy.TLS          // nil without TLS
+	tokens      *httpapi.Tokens      // nil without authentication
+	listeners   []net.Listener
+	s3          net.Listener // nil without s3_listen
+	store       *raftstore.Store
+	gossip      *cluster.Cluster
+	peers       *peers
+	driver      deploy.Driver
+	kube        *kubernetes.Driver // nil unless driver is the Kubernetes driver
+	storage     deploy.StorageDriver
+	inPod       *podDatabases   // nil unless driver is the Kubernetes driver
+	processes   *process.Driver // is driver, or runs the databases of inPod
+	rejoining   copies.Rejoining
+	sentinels   *sentinel.Client
+	buckets     *buckets.Service
+	objects     *pool.Pool
+	damaged     damage.Objects
 
 	installation  *installation // nil unless the agent is one of a DaemonSet
 	bucketMonitor *buckets.Monitor
@@ -112,6 +116,10 @@ type agent struct {
 	host      placement.Host
 	ownNode   ownNode
 	sweeper   *deletednodes.Sweeper // nil unless driver is the Kubernetes driver
+	// hasPassword is false while password is only the derived one, and the deployment may have another.
+	hasPassword atomic.Bool
+	// keepsDataDir spares a temporary data directory, because the agent starts again in it.
+	keepsDataDir bool
 	// registered is true once the log is replayed and this node is in the store with its tags.
 	// Until then the store is stale.
 	registered atomic.Bool
@@ -131,6 +139,17 @@ func Run(ctx context.Context, cfg Config, log *slog.Logger, onReady func(Config)
 		return err
 	}
 
+	// The parts take Redis' password when they are built, so an agent that has learned another builds them anew.
+	for {
+		err := runOnce(ctx, cfg, log, onReady)
+		if !errors.Is(err, errOtherPassword) {
+			return err
+		}
+		log.Info("has fetched the deployment's Redis password; starting again", "file", cfg.PasswordFile)
+	}
+}
+
+func runOnce(ctx context.Context, cfg Config, log *slog.Logger, onReady func(Config)) error {
 	ctx, exit := context.WithCancel(ctx)
 	defer exit()
 
@@ -175,6 +194,9 @@ func Run(ctx context.Context, cfg Config, log *slog.Logger, onReady func(Config)
 func (a *agent) start(ctx context.Context) error {
 	steps := []func(context.Context, *agent) error{
 		openDataDir,
+		openSecret,
+		nameNode,
+		openPassword,
 		openClocks,
 		openCerts,
 		awaitOldAgents,
@@ -232,17 +254,12 @@ func openDataDir(_ context.Context, a *agent) error {
 		return err
 	}
 	a.dir = dir
-	a.lifecycle.started("data directory", func(context.Context) error { return dir.Close(config.ExtraOf(&a.cfg).Temporary) })
-	if a.node, err = dir.NodeName(a.cfg.NodeName); err != nil {
-		return err
-	}
-	if a.sharesPassword() {
-		return nil // openKubernetes fetches the password
-	}
-	if a.password, err = dir.Password(a.cfg.PasswordFile); err != nil {
-		return err
-	}
-	a.passwords.last, err = config.ReadPasswords(&a.cfg)
+	a.lifecycle.started("data directory", func(context.Context) error { return dir.Close(config.ExtraOf(&a.cfg).Temporary && !a.keepsDataDir) })
+	return nil
+}
+
+func nameNode(_ context.Context, a *agent) (err error) {
+	a.node, err = a.dir.NodeName(a.cfg.NodeName)
 	return err
 }
 

@@ -15,9 +15,7 @@ import (
 )
 
 func openStore(_ context.Context, a *agent) error {
-	tcp := a.network()
-	tcp.OnlyAgents = true
-	var network peer.Network = &tcp
+	var network peer.Network = a.raftNetwork
 	if a.cfg.Personal {
 		network = launcher.ClosedNetwork{}
 	}
@@ -40,7 +38,7 @@ func openStore(_ context.Context, a *agent) error {
 func openGossip(_ context.Context, a *agent) error {
 	room, filesRoom := a.roomForMembers()
 	gossip, err := cluster.Open(cluster.Config{
-		Node: a.node, Label: a.cfg.GossipLabel, KeyFile: a.cfg.GossipKeyFile, Encryption: cluster.Encryption(a.cfg.GossipEncryption), Join: a.cfg.Join,
+		Node: a.node, Label: a.cfg.GossipLabel, Key: a.secret.GossipKey(), Join: a.cfg.Join,
 		Bind: a.cfg.GossipBind, Advertise: announced(&a.cfg, a.cfg.GossipBind), Alone: a.cfg.Personal,
 		Meta: cluster.Meta{
 			API: a.reachable(a.cfg.Listen), Raft: a.store.Addr(), Version: version, Fields: int(feature.Latest), Spec: wire.SpecVersion,

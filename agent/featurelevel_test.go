@@ -17,7 +17,7 @@ import (
 // gossipAs lets a node gossip a feature level, as an agent of another version does.
 func gossipAs(t *testing.T, node wire.NodeName, level feature.Level, bind string, join ...string) *cluster.Cluster {
 	t.Helper()
-	gossip, err := cluster.Open(cluster.Config{Node: node, Label: "framedb", Bind: bind, Join: join, Meta: cluster.Meta{Fields: int(level)}})
+	gossip, err := cluster.Open(cluster.Config{Node: node, Label: "framedb", Key: make([]byte, 32), Bind: bind, Join: join, Meta: cluster.Meta{Fields: int(level)}})
 	agenttest.Must(t, err)
 	t.Cleanup(func() { gossip.Close() })
 

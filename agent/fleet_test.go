@@ -75,7 +75,7 @@ func (f *fleet) start(t testing.TB, name wire.NodeName) {
 	a.store = store
 	f.agents = append(f.agents, a)
 	a.gossip, err = cluster.Open(cluster.Config{
-		Node: a.name, Label: "fleet", Join: f.join, Transport: transport,
+		Node: a.name, Label: "fleet", Key: make([]byte, 32), Join: f.join, Transport: transport,
 		Meta: cluster.Meta{API: "127.0.0.1:5000", Raft: store.Addr(), Version: "v1"},
 	})
 	if err != nil {

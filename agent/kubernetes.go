@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// secretTimeout limits reading the password Secret. After a timeout, the agent starts with
-	// its cached password, if it has one.
+	// secretTimeout limits reading a Secret. After a timeout, the agent starts with its cached
+	// copy, if it has one.
 	secretTimeout = 10 * time.Second
 	// labelTimeout is how long startup waits for the node's label. With a longer wait, fewer
 	// requests reach an agent that does not know its tag. With a shorter one, an agent that

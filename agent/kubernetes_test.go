@@ -18,6 +18,7 @@ import (
 	"github.com/framedb/framedb/agent/internal/datadir"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/kustomize"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
@@ -53,8 +54,8 @@ func TestManifestsConfigureAgent(t *testing.T) {
 				t.Errorf("%+v", cfg)
 			}
 			host, _, _ := net.SplitHostPort(cfg.Listen)
-			if production := overlay == "production"; production != (cfg.GossipKeyFile != "") || production != (cfg.TLSCertFile != "") || production != (host == c.ip) {
-				t.Errorf("%s, gossip key %q", cfg.Listen, cfg.GossipKeyFile)
+			if production := overlay == "production"; production != (cfg.TLSCertFile != "") || production != (host == c.ip) {
+				t.Errorf("%s, certificate %q", cfg.Listen, cfg.TLSCertFile)
 			}
 			if want := strings.TrimSuffix(cfg.Listen, "5000") + "5003"; cfg.S3Listen != want {
 				t.Errorf("s3_listen is %q, want %q", cfg.S3Listen, want)
@@ -112,6 +113,37 @@ func environOf(t *testing.T, overlay string, fields map[string]string) (environ 
 		t.Fatal("there is no DaemonSet")
 	}
 	return environ
+}
+
+func TestSharedSecretSurvivesAPIServerOutage(t *testing.T) {
+	dir, err := datadir.Open(t.TempDir())
+	agenttest.Must(t, err)
+	defer dir.Close(false)
+
+	a := &agent{cfg: Config{SecretFile: dir.Join(datadir.SecretFile)}, dir: dir, log: slog.New(slog.DiscardHandler)}
+	unavailable := func(context.Context, string) (string, error) { return "", wire.ErrUnavailable }
+	deleted := func(_ context.Context, proposed string) (string, error) { return proposed, nil }
+	holds := func(text string) func(context.Context, string) (string, error) {
+		return func(context.Context, string) (string, error) { return text, nil }
+	}
+
+	for i, step := range []struct {
+		ask     func(context.Context, string) (string, error)
+		want    string
+		wantErr error
+	}{
+		{unavailable, "", wire.ErrUnavailable},
+		{holds("short"), "", wire.ErrInvalidArgument},
+		{holds("the first secret of all"), "the first secret of all", nil},
+		{holds("the second secret of all"), "the second secret of all", nil},
+		{unavailable, "the second secret of all", nil},
+		{deleted, "the second secret of all", nil},
+	} {
+		err := shareSecret(t.Context(), a, step.ask)
+		if got, _ := os.ReadFile(a.cfg.SecretFile); string(got) != step.want || !errors.Is(err, step.wantErr) {
+			t.Errorf("step %d: got %q and %v, want %q and %v", i, got, err, step.want, step.wantErr)
+		}
+	}
 }
 
 func TestSharedPasswordSurvivesAPIServerOutage(t *testing.T) {

@@ -36,15 +36,14 @@ type localReader struct {
 
 func newLocalReader(a *agent) localReader {
 	network := a.network()
-	passwords := func() []string { return append([]string{a.password}, a.acceptedPasswords().Admin...) }
 	return localReader{a, &http.Client{
 		Timeout: fetchTimeout,
-		Transport: &peerauth.Transport{Passwords: passwords, Next: &http.Transport{IdleConnTimeout: time.Minute, MaxIdleConnsPerHost: 8, DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
+		Transport: &peerauth.Transport{Prover: a.prover, Next: &http.Transport{IdleConnTimeout: time.Minute, MaxIdleConnsPerHost: 8, DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
 			ctx, cancel := context.WithTimeout(ctx, fetchDialTimeout)
 			defer cancel()
 			return network.Dial(ctx, addr)
 		}}},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // the token must not leak
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // agents never redirect
 	}, &outages{byNode: map[wire.NodeName]outage{}}}
 }
 
@@ -89,7 +88,6 @@ func (r localReader) fetch(ctx context.Context, node *wire.Node, id, key string)
 		return nil, err
 	}
 	req.Header.Set(wire.HeaderDeployment, r.agent.store.Deployment())
-	r.agent.tokens.Authorize(req)
 	res, err := r.peerClient.Do(req)
 	if err != nil {
 		return nil, err

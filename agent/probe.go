@@ -9,7 +9,7 @@ import (
 )
 
 // responds reports whether a node's agent responds on its Raft port or its REST API. Gossip
-// can miss a healthy agent that has other keys or a blocked gossip port.
+// can miss a healthy agent that has another secret or a blocked gossip port.
 func (a *agent) responds(ctx context.Context, node *wire.Node) bool {
 	return a.store.Answers(ctx, node.Name) || a.apiResponds(ctx, node)
 }

@@ -31,6 +31,9 @@ func register(ctx context.Context, a *agent) error {
 	if err := awaitJoin(ctx, a); err != nil {
 		return err
 	}
+	if err := settlePassword(ctx, a); err != nil {
+		return err
+	}
 	if err := recordFeatureLevel(ctx, a); err != nil {
 		return err
 	}

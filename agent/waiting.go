@@ -2,15 +2,14 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/cluster"
-	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/retry"
 )
 
@@ -69,34 +68,31 @@ func whyWaiting(ctx context.Context, a *agent) string {
 		reason := "it has found no other agent at " + strings.Join(a.cfg.Join, ", ")
 		if err := a.gossip.JoinError(); err != nil {
 			reason = wire.AsError(err).Message
+			if errors.Is(err, wire.ErrForbidden) {
+				return reason
+			}
 		}
 		return reason + ". If they are running, check that all have the setting join, because a standalone agent accepts no others. " +
-			"Also check that they have the same gossip_key_file and gossip_label, and that the port is open for TCP and UDP."
+			"Also check that they have the same gossip_label, and that the port is open for TCP and UDP."
 	}
 	for _, m := range others[:min(len(others), maxProbed)] {
 		if err := a.probe(ctx, &m); err != nil {
-			return fmt.Sprintf("it cannot connect to agent %s at %s: %v. %s", m.Name, m.Meta.Raft, err, findings.ConnectionRemedy(err))
+			return fmt.Sprintf("it cannot connect to agent %s at %s: %v. Check that it runs, and open the port between the nodes.", m.Name, m.Meta.Raft, err)
 		}
 	}
 	return missingAgents(a.cfg.Expect, others, raft.Servers)
 }
 
-// probe connects to another agent's Raft port. A plaintext connection succeeds even if the
-// peer requires TLS, so an agent without TLS also queries the peer's API, which reports
-// that requirement.
+// probe connects to another agent's Raft port.
 func (a *agent) probe(ctx context.Context, m *cluster.Member) error {
 	ctx, cancel := context.WithTimeout(ctx, explainInterval)
 	defer cancel()
-	network := a.network()
-	conn, err := network.Dial(ctx, m.Meta.Raft)
+
+	conn, err := a.raftNetwork.Dial(ctx, m.Meta.Raft)
 	if err != nil {
 		return err
 	}
-	conn.Close()
-	if a.certs == nil && a.probeReady(ctx, m.Meta.API) == http.StatusBadRequest {
-		return findings.ErrNeedsTLS
-	}
-	return nil
+	return conn.Close()
 }
 
 func missingAgents(expect int, others []cluster.Member, servers []wire.RaftServer) string {

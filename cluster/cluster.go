@@ -30,6 +30,8 @@ const (
 	// leaveTimeout limits Leave even if its context has no deadline. The announcement goes out
 	// within a few gossip rounds of 200 ms, or not at all.
 	leaveTimeout = 5 * time.Second
+	// keySize selects AES-256.
+	keySize = 32
 )
 
 // Config configures gossip on one agent.
@@ -38,16 +40,8 @@ type Config struct {
 	// Label prevents separate deployments from merging by accident. It has 1 to 255 bytes and
 	// must be the same on all agents of a deployment.
 	Label string
-	// KeyFile names the file with the gossip keys; empty disables encryption. It holds up to 8
-	// keys, one per line, each 16, 24 or 32 bytes in base64. Blank lines and lines starting
-	// with # are ignored. The first key encrypts, and all keys decrypt. The file is reloaded
-	// every 5 s; if it is invalid, the error is logged and the old keys stay. To rotate a key,
-	// add the new one as the second line on all agents, then move it to the first line, then
-	// remove the old one. Replace the file atomically, by renaming.
-	KeyFile string
-	// Encryption controls how an agent with a KeyFile treats plaintext gossip. Empty means
-	// EncryptionRequired.
-	Encryption Encryption
+	// Key encrypts all gossip. It has 32 bytes, and must be the same on all agents of a deployment.
+	Key []byte
 	// Bind is the host:port on which gossip listens for TCP and UDP. Port 0 picks a free port.
 	// The host is an IP address or a name; an empty host means all IPv4 addresses.
 	Bind string
@@ -79,8 +73,8 @@ func (c *Config) validate() error {
 	if c.Label == "" || len(c.Label) > memberlist.LabelMaxSize {
 		return wire.InField("label", wire.Errorf(wire.CodeInvalidArgument, "give 1 to %d bytes, the same on all agents of a deployment", memberlist.LabelMaxSize))
 	}
-	if err := c.Encryption.Validate(c.KeyFile); err != nil {
-		return wire.InField("encryption", err)
+	if len(c.Key) != keySize {
+		return wire.InField("key", wire.Errorf(wire.CodeInvalidArgument, "give %d bytes, the same on all agents of a deployment", keySize))
 	}
 	for _, seed := range c.Join {
 		if err := checkSeed(seed); err != nil {
@@ -105,7 +99,7 @@ type Cluster struct {
 	registry  prometheus.Registerer
 
 	stop    context.CancelFunc // stops the goroutines in working
-	working sync.WaitGroup     // tracks keyring.follow, joiner.run and rejoin, which run until Close
+	working sync.WaitGroup     // tracks joiner.run and rejoin, which run until Close
 	leaving sync.WaitGroup     // tracks Leave's goroutines, which start only while mu is held and closed is false
 
 	mu     sync.Mutex
@@ -132,11 +126,7 @@ func Open(cfg Config) (*Cluster, error) {
 		return nil, err
 	}
 	c.addrCheck = &addrCheck{cfg.Node, c.members, make(chan struct{}, 1)}
-	keys, err := openKeyring(cfg.KeyFile, c.log)
-	if err != nil {
-		return nil, err
-	}
-	if err := c.create(cfg, keys.ring); err != nil {
+	if err := c.create(cfg); err != nil {
 		return nil, err
 	}
 	if err := c.register(); err != nil {
@@ -145,20 +135,17 @@ func Open(cfg Config) (*Cluster, error) {
 	c.joiner = newJoiner(c.log, cfg, c.members, c.conflicts, c.exchange)
 	ctx, cancel := context.WithCancel(context.Background())
 	c.stop = cancel
-	c.working.Go(func() { keys.keepReloading(ctx) })
 	c.working.Go(func() { c.joiner.run(ctx) })
 	c.working.Go(func() { c.rejoin(ctx) })
 	return c, nil
 }
 
 // create starts memberlist, based on its LAN defaults.
-func (c *Cluster) create(cfg Config, ring *memberlist.Keyring) error {
+func (c *Cluster) create(cfg Config) error {
 	conf := memberlist.DefaultLANConfig()
 	conf.Name = string(cfg.Node)
 	conf.Label = cfg.Label
-	conf.Keyring = ring
-	conf.GossipVerifyIncoming = cfg.Encryption.refusesPlain()
-	conf.GossipVerifyOutgoing = cfg.Encryption.sendsEncrypted()
+	conf.SecretKey = cfg.Key
 	conf.DeadNodeReclaimTime = deadNodeReclaim
 	conf.Delegate = &c.meta
 	conf.Events = c.members
@@ -198,7 +185,7 @@ func (c *Cluster) exchange(addr string) error {
 // JoinError explains why this agent is alone: it lists the entries of Join with their last
 // errors. It returns nil if another agent is alive or no attempt has failed yet.
 //
-// Errors: ErrUnavailable.
+// Errors: ErrForbidden (an agent has another key), ErrUnavailable.
 func (c *Cluster) JoinError() error { return c.joiner.err() }
 
 // Addr returns the gossip address (host:port) that other agents dial.

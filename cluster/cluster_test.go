@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/memberlist"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/framedb/framedb/client/wire"
@@ -29,8 +30,10 @@ func TestMain(m *testing.M) {
 	leaktest.Main(m)
 }
 
+func key(digit string) []byte { return []byte(strings.Repeat(digit, keySize)) }
+
 func config(name wire.NodeName, join ...string) Config {
-	return Config{Node: name, Label: "test", Bind: "127.0.0.1:0", Join: join, Meta: Meta{API: "127.0.0.1:5000", Raft: "127.0.0.1:7000", Version: string(name) + "-v1"}}
+	return Config{Node: name, Label: "test", Key: key("1"), Bind: "127.0.0.1:0", Join: join, Meta: Meta{API: "127.0.0.1:5000", Raft: "127.0.0.1:7000", Version: string(name) + "-v1"}}
 }
 
 func open(t *testing.T, cfg Config) *Cluster {
@@ -91,25 +94,38 @@ func poll(t *testing.T, limit time.Duration, desc string, ok func() bool) {
 
 func TestAgentsDiscoverEachOther(t *testing.T) {
 	t.Parallel()
-	for _, file := range []string{"", keyFile(t, key1)} {
-		first := config("a")
-		first.KeyFile = file
-		a := open(t, first)
-		second := config("b", a.Addr())
-		second.KeyFile = file
-		b := open(t, second)
-		eventually(t, a, time.Minute, "a sees b", isAlive("b"))
-		eventually(t, b, time.Minute, "b sees a", isAlive("a"))
-		members := a.Members()
-		if len(members) != 2 || members[0].Name != "a" || members[1].Name != "b" {
-			t.Fatalf("members are %+v", members)
-		}
-		if m := members[1]; m.Meta != second.Meta || m.Addr != b.Addr() {
-			t.Errorf("b is %+v, want %+v at %s", m, second.Meta, b.Addr())
-		}
-		if err := errors.Join(a.JoinError(), b.JoinError()); err != nil {
-			t.Errorf("they met, and joining gave %v", err)
-		}
+	a := open(t, config("a"))
+	second := config("b", a.Addr())
+	b := open(t, second)
+	eventually(t, a, time.Minute, "a sees b", isAlive("b"))
+	eventually(t, b, time.Minute, "b sees a", isAlive("a"))
+	members := a.Members()
+	if len(members) != 2 || members[0].Name != "a" || members[1].Name != "b" {
+		t.Fatalf("members are %+v", members)
+	}
+	if m := members[1]; m.Meta != second.Meta || m.Addr != b.Addr() {
+		t.Errorf("b is %+v, want %+v at %s", m, second.Meta, b.Addr())
+	}
+	if err := errors.Join(a.JoinError(), b.JoinError()); err != nil {
+		t.Errorf("they met, and joining gave %v", err)
+	}
+}
+
+func TestGossipRefusesPlaintext(t *testing.T) {
+	t.Parallel()
+	a := open(t, config("a"))
+
+	conf := memberlist.DefaultLocalConfig()
+	conf.Name, conf.Label, conf.BindAddr, conf.BindPort = "stranger", "test", "127.0.0.1", 0
+	conf.Logger = lineLogger(slog.New(slog.DiscardHandler))
+	stranger, err := memberlist.Create(conf)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stranger.Shutdown()
+
+	if _, err := stranger.Join([]string{a.Addr()}); err == nil || stranger.NumMembers() != 1 || len(a.Members()) != 1 {
+		t.Errorf("got %v and the members %+v, want the stranger refused", err, a.Members())
 	}
 }
 
@@ -208,7 +224,7 @@ func TestOpenRejectsInvalidConfig(t *testing.T) {
 		{"no label", func(c *Config) { c.Label = "" }, wire.ErrInvalidArgument, "label"},
 		{"long label", func(c *Config) { c.Label = strings.Repeat("l", 256) }, wire.ErrInvalidArgument, "label"},
 		{"no name", func(c *Config) { c.Node = "" }, wire.ErrInvalidArgument, "node"},
-		{"no key file", func(c *Config) { c.KeyFile = "/nonexistent/key" }, wire.ErrInvalidArgument, "key_file"},
+		{"no key", func(c *Config) { c.Key = nil }, wire.ErrInvalidArgument, "key"},
 		{"join without port", func(c *Config) { c.Join = []string{"127.0.0.1"} }, wire.ErrInvalidArgument, "join"},
 		{"join a file without name", func(c *Config) { c.Join = []string{"file:"} }, wire.ErrInvalidArgument, "join"},
 		{"advertise all addresses", func(c *Config) { c.Advertise = "0.0.0.0:7946" }, wire.ErrInvalidArgument, "advertise"},

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"iter"
 	"log/slog"
 	"maps"
 	"math/rand/v2"
@@ -91,7 +92,7 @@ func (j *joiner) run(ctx context.Context) {
 		}
 		err := j.err()
 		if err != nil && !warned {
-			j.log.Warn("no other agent answered; retrying in the background", "error", err)
+			j.log.Warn("no other agent is connected; retrying in the background", "error", err)
 		}
 		if err == nil && warned {
 			j.log.Info("connected to other agents", "alive", j.members.alive())
@@ -201,6 +202,9 @@ func (j *joiner) err() error {
 	}
 	var reasons []string
 	for _, entry := range slices.Sorted(maps.Keys(j.reasons)) {
+		if isOtherKey(j.reasons[entry]) {
+			return wire.Errorf(wire.CodeForbidden, "it cannot join %s, because %s", entry, otherSecret)
+		}
 		reasons = append(reasons, fmt.Sprintf("%s: %s", entry, j.reasons[entry]))
 	}
 	return wire.Errorf(wire.CodeUnavailable, "no agent answered: %s", strings.Join(reasons, "; "))
@@ -247,6 +251,20 @@ func readSeeds(path string) ([]string, error) {
 		}
 	}
 	return seeds, err
+}
+
+// entries yields each line with its 1-based number, skipping blank lines and comments.
+func entries(b []byte) iter.Seq2[int, string] {
+	return func(yield func(int, string) bool) {
+		n := 0
+		for line := range strings.Lines(string(b)) {
+			n++
+			line = strings.TrimSpace(line)
+			if line != "" && !strings.HasPrefix(line, "#") && !yield(n, line) {
+				return
+			}
+		}
+	}
 }
 
 // lookup returns each IP address that the host of a seed has now, with its port.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -190,6 +191,14 @@ func TestLookupReturnsAddressesInMemberFormat(t *testing.T) {
 	}
 }
 
+// writeFile replaces a file in one step.
+func writeFile(t *testing.T, file, text string) {
+	t.Helper()
+	if err := errors.Join(os.WriteFile(file+".new", []byte(text), 0o600), os.Rename(file+".new", file)); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func TestAgentJoinsBySeedFile(t *testing.T) {
 	runInBubble(t, func(t *testing.T, network *memnet.Network) {
 		file := filepath.Join(t.TempDir(), "seeds")
@@ -214,19 +223,16 @@ func TestAgentJoinsBySeedFile(t *testing.T) {
 func TestAgentsOfDifferentClustersDoNotJoin(t *testing.T) {
 	for name, mutate := range map[string]func(*testing.T, *Config){
 		"another label": func(_ *testing.T, c *Config) { c.Label = "other" },
-		"another key":   func(t *testing.T, c *Config) { c.KeyFile = keyFile(t, key2) },
-		"no key":        func(_ *testing.T, c *Config) { c.KeyFile = "" },
+		"another key":   func(_ *testing.T, c *Config) { c.Key = key("2") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			runInBubble(t, func(t *testing.T, network *memnet.Network) {
 				var ours []*Cluster
 				for _, name := range []wire.NodeName{"a", "b"} {
 					cfg := memConfig(network, name, "10.0.0.1:7946", "10.0.0.3:7946")
-					cfg.KeyFile = keyFile(t, key1)
 					ours = append(ours, open(t, cfg))
 				}
 				cfg := memConfig(network, "stranger", "10.0.0.1:7946", "10.0.0.2:7946")
-				cfg.KeyFile = keyFile(t, key1)
 				mutate(t, &cfg)
 				stranger := open(t, cfg)
 				converge(t, ours, 10*time.Second)
@@ -236,7 +242,11 @@ func TestAgentsOfDifferentClustersDoNotJoin(t *testing.T) {
 						t.Errorf("%s sees %+v", c.Addr(), c.Members())
 					}
 				}
-				if err := stranger.JoinError(); !errors.Is(err, wire.ErrUnavailable) || !strings.Contains(err.Error(), "10.0.0.1:7946") {
+				want := wire.ErrUnavailable
+				if name == "another key" {
+					want = wire.ErrForbidden
+				}
+				if err := stranger.JoinError(); !errors.Is(err, want) || !strings.Contains(err.Error(), "10.0.0.1:7946") {
 					t.Errorf("joining gave %v", err)
 				}
 			})

@@ -37,10 +37,19 @@ func splitLine(line string) (slog.Level, string) {
 	return level, strings.TrimPrefix(msg, "memberlist: ")
 }
 
-// keyHint explains memberlist's messages about encryption, which have no error types.
+// isOtherKey recognizes memberlist's message about another key, which has no error type.
+func isOtherKey(msg string) bool { return strings.Contains(msg, "keys could decrypt") }
+
+// otherSecret explains a message for which isOtherKey is true.
+const otherSecret = "the other agent has another secret: give all agents the same secret_file"
+
+// keyHint explains memberlist's messages about encryption.
 func keyHint(msg string) string {
-	if strings.Contains(msg, "keys could decrypt") || strings.Contains(msg, "remote state is not encrypted") || strings.Contains(msg, "encryption is not configured") {
-		return " (the other agent has another gossip key: give all agents the same gossip_key_file)"
+	switch {
+	case isOtherKey(msg):
+		return " (" + otherSecret + ")"
+	case strings.Contains(msg, "remote state is not encrypted"):
+		return " (the other agent has no secret: upgrade it)"
 	}
 	return ""
 }

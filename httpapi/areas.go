@@ -58,8 +58,8 @@ func newSharedDeps(cfg *Config) (s sharedDeps, err error) {
 	s = sharedDeps{
 		clusters: clusterpool.New(frames.Config{Password: cfg.Password, Sentinels: cfg.Sentinels, Logger: cfg.Logger}, cfg.dropMetrics),
 		peerClient: &http.Client{
-			Transport:     &peerauth.Transport{Passwords: cfg.passwords, Next: &http.Transport{IdleConnTimeout: idleTimeout, DialContext: cfg.dialOther}},
-			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // agents never redirect, and the token must not leak
+			Transport:     &peerauth.Transport{Prover: cfg.Agent.Prover, Next: &http.Transport{IdleConnTimeout: idleTimeout, DialContext: cfg.dialOther}},
+			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // agents never redirect
 		},
 		frameMemory: web.NewBudget(maxFrameBytes), objectMemory: web.NewGradedBudget(web.MaxTransferMemory),
 		answers: web.NewBudget(web.MaxAnswerBytes), listings: web.NewBudget(maxListings),
@@ -79,7 +79,7 @@ func newSharedDeps(cfg *Config) (s sharedDeps, err error) {
 	})
 	s.web, err = web.New(web.Config{
 		Node: cfg.Node, Tokens: cfg.Tokens.inner(), PageHosts: cfg.PageHosts, AuditFile: cfg.AuditFile, Members: cfg.Members,
-		Ready: cfg.Ready, Logger: cfg.Logger, Registerer: cfg.Registerer, Passwords: cfg.passwords,
+		Ready: cfg.Ready, Logger: cfg.Logger, Registerer: cfg.Registerer,
 		Deployment: func() string { return cfg.Store.Deployment() }, Freshen: s.control.Freshen, Traffic: s.traffic,
 		Advice:  personal.Advice(cfg.Agent.IsPersonal),
 		Answers: s.answers, MaxStreams: min(maxStreams, int64(cfg.connections())/2), Stopping: s.stopping,
@@ -118,14 +118,6 @@ func (cfg *Config) giveUpNode(ctx context.Context, name wire.NodeName, clearing 
 		return err
 	}
 	return cfg.GiveUpNode(ctx, name)
-}
-
-// passwords returns the passwords of the deployment that this agent accepts.
-func (cfg *Config) passwords() []string {
-	if cfg.OtherPasswords == nil {
-		return []string{cfg.Password}
-	}
-	return append([]string{cfg.Password}, cfg.OtherPasswords()...)
 }
 
 // authority returns the CA certificates of Redis and Sentinel, or nil.

@@ -156,7 +156,7 @@ func New(cfg Config) (*Server, error) {
 	if err := cfg.Registerer.Register(s.traffic); err != nil {
 		return nil, err
 	}
-	s.http = cfg.newHTTPServer(s.engine())
+	s.http = cfg.newHTTPServer(cfg.Agent.Prover.Admit(s.engine()))
 	s.s3 = cfg.newHTTPServer(s.buckets)
 	return s, nil
 }

@@ -2295,7 +2295,7 @@ paths:
       operationId: getBody
       tags: [objects]
       summary: Read a file of a bucket (only for agents)
-      description: The caller proves that it has the password of the bucket's database. Others get 403, whatever their token.
+      description: The caller proves that it has the agents' secret. Others get 403, whatever their token.
       parameters:
       - {name: size, in: query, required: true, description: bytes of the whole file, schema: {type: integer}}
       - {name: offset, in: query, schema: {type: integer}}
@@ -2307,7 +2307,7 @@ paths:
       operationId: putBody
       tags: [objects]
       summary: Write a file of a bucket (only for agents)
-      description: The caller proves that it has the password of the bucket's database. Others get 403, whatever their token.
+      description: The caller proves that it has the agents' secret. Others get 403, whatever their token.
       requestBody: {content: {'*/*': {schema: {type: string, contentMediaType: application/octet-stream}}}}
       responses:
         '204': {description: the file is synced; X-Framedb-Checksum has its checksum}
@@ -2317,7 +2317,7 @@ paths:
       operationId: putBodyRecord
       tags: [objects]
       summary: Write the record of a bucket's file (only for agents)
-      description: The caller proves that it has the password of the bucket's database. Others get 403, whatever their token.
+      description: The caller proves that it has the agents' secret. Others get 403, whatever their token.
       parameters:
       - {name: framedb_id, in: path, required: true, description: a bucket whose files are on this node, schema: {$ref: '#/components/schemas/FrameDBID'}}
       - {name: body, in: path, required: true, description: the name of the file, schema: {type: string}}
@@ -2331,7 +2331,7 @@ paths:
       operationId: linkBody
       tags: [objects]
       summary: Give a bucket's file a second name (only for agents)
-      description: The caller proves that it has the password of the bucket's database. Others get 403, whatever their token.
+      description: The caller proves that it has the agents' secret. Others get 403, whatever their token.
       parameters:
       - {name: framedb_id, in: path, required: true, description: a bucket whose files are on this node, schema: {$ref: '#/components/schemas/FrameDBID'}}
       - {name: body, in: path, required: true, description: the new name of the file, schema: {type: string}}
@@ -2345,7 +2345,7 @@ paths:
       operationId: getFolder
       tags: [objects]
       summary: Read the folder of a bucket that moves (only for agents)
-      description: The caller proves that it has the password of the bucket's database. Others get 403, whatever their token.
+      description: The caller proves that it has the agents' secret. Others get 403, whatever their token.
       parameters:
       - {name: framedb_id, in: path, required: true, description: a bucket that moves from this node, schema: {$ref: '#/components/schemas/FrameDBID'}}
       - {name: path, in: query, required: true, description: a file or a directory in its folder, schema: {type: string}}
@@ -2359,7 +2359,7 @@ paths:
       operationId: linkJob
       tags: [jobs]
       summary: Connect a worker's agent to a job's coordinator (only for agents)
-      description: The caller proves that it has the password of the bucket's database. Others get 403, whatever their token.
+      description: The caller proves that it has the agents' secret. Others get 403, whatever their token.
       parameters: [{name: framedb_id, in: path, required: true, description: a bucket that this node owns, schema: {$ref: '#/components/schemas/FrameDBID'}}]
       responses:
         '101': {description: the connection is upgraded}
@@ -2369,7 +2369,7 @@ paths:
       operationId: getLinkedFile
       tags: [objects]
       summary: Describe or read a linked file of this node (only for agents)
-      description: The caller proves that it has the password of the bucket's database. Others get 403, whatever their token.
+      description: The caller proves that it has the agents' secret. Others get 403, whatever their token.
       parameters: [{name: framedb_id, in: path, required: true, schema: {$ref: '#/components/schemas/FrameDBID'}}]
       responses:
         '200': {description: 'the description, or with a stamp the bytes'}
@@ -2379,7 +2379,7 @@ paths:
       operationId: drainBucket
       tags: [objects]
       summary: Wait for this agent's calls to a bucket that pauses (only for agents)
-      description: The caller proves that it has the password of the bucket's database. Others get 403, whatever their token.
+      description: The caller proves that it has the agents' secret. Others get 403, whatever their token.
       parameters: [{name: framedb_id, in: path, required: true, schema: {$ref: '#/components/schemas/FrameDBID'}}]
       responses:
         '204': {description: no call is in progress}
@@ -2389,7 +2389,7 @@ paths:
       operationId: scanLinkOfNode
       tags: [objects]
       summary: Scan a link of this node (only for agents)
-      description: The caller proves that it has the password of the bucket's database. Others get 403, whatever their token.
+      description: The caller proves that it has the agents' secret. Others get 403, whatever their token.
       parameters: [{name: framedb_id, in: path, required: true, schema: {$ref: '#/components/schemas/FrameDBID'}}]
       responses:
         '200': {description: 'lines of progress, and then the result'}

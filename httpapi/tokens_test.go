@@ -8,14 +8,12 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/peers/peerauth"
 	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -303,44 +301,3 @@ func TestCrossOriginRequestIsRejectedDespiteToken(t *testing.T) {
 	}
 	a.doAt("evil.example", "GET", "/v1/clusters", "", "Sec-Fetch-Site", "same-origin", "Authorization", "Bearer "+adminToken).refused(t, wire.CodeForbidden, "")
 }
-
-// A forwarded request carries the caller's token, or an admin's if the caller needs none
-// here.
-func TestTokensAreForwarded(t *testing.T) {
-	other, _, otherFile := withTokens(t, tokenFile)
-	otherAddr := strings.TrimPrefix(other.tcp(), "http://")
-	a, _, _ := withTokens(t, tokenFile, func(cfg *httpapiConfig) {
-		cfg.Members = func() []wire.Member { return []wire.Member{{Name: "n1", Alive: true}, {Name: "n2", Alive: true}} }
-	})
-	a.store.must(t, state.RegisterNode{Node: wire.Node{Name: "n2", Address: otherAddr}})
-	sync := func(ctx context.Context, headers ...string) answer {
-		req := httptest.NewRequestWithContext(ctx, "POST", "/v1/sync", strings.NewReader(`{"adopt":false}`))
-		for i := 0; i < len(headers); i += 2 {
-			req.Header.Set(headers[i], headers[i+1])
-		}
-		rec := httptest.NewRecorder()
-		a.server.Handler().ServeHTTP(rec, req)
-		return answer{rec.Code, rec.Header(), rec.Body.String()}
-	}
-	sync(t.Context(), "Authorization", "Bearer "+adminToken).want(t, 200)
-	sync(httpapi.AsUser(t.Context(), 0)).want(t, 200)
-	if n := strings.Count(other.log.String(), "token=ada"); n != 2 {
-		t.Errorf("the other agent was asked %d times with the token, want 2", n)
-	}
-	rewrite(t, otherFile, strings.ReplaceAll(tokenFile, adminToken, noToken))
-	other.cfg.Tokens.Reload()
-	sync(t.Context(), "Authorization", "Bearer "+adminToken).want(t, 200) // the password identifies the agent
-	for _, e := range endpoints() {
-		req, _ := http.NewRequestWithContext(t.Context(), e.method, "http://"+otherAddr+e.path, strings.NewReader(e.body))
-		res, err := (&peerauth.Transport{Passwords: func() []string { return []string{password} }, Next: &http.Transport{DisableKeepAlives: true}}).RoundTrip(req)
-		if err != nil {
-			t.Fatal(err)
-		}
-		res.Body.Close()
-		if admitted := res.Header.Get(peerauth.HeaderUnknownToken) != ""; admitted != forAgents.MatchString(req.Method+" "+req.URL.Path) {
-			t.Errorf("%s: the password alone gets %s", e, res.Status)
-		}
-	}
-}
-
-var forAgents = regexp.MustCompile(`^(POST /v1/(sync|clusters/.*/(sync|failover))|GET /v1/(ingest|unstored|findings/node|traffic/node|frames/[^/]*/.*__.*))$`)

@@ -57,7 +57,7 @@ func (m *membership) tryFound() {
 	for _, p := range others {
 		s, ok := reported[p.Name]
 		if !ok {
-			m.log.Warn("cannot bootstrap the deployment: an agent that may have data does not answer on its Raft port; check the firewall and its TLS settings", "agent", p.Name, "addr", p.Addr)
+			m.log.Warn("cannot bootstrap the deployment: an agent that may have data does not answer on its Raft port; check the firewall", "agent", p.Name, "addr", p.Addr)
 			return
 		}
 		if s.HasState || s.Cluster != "" || s.Leader != "" {

@@ -7,8 +7,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/redisacl"
@@ -32,18 +30,9 @@ const (
 //
 // Errors: ErrUnavailable, ErrInvalidArgument (the password is missing or invalid).
 func SharedPassword(ctx context.Context, client Client, namespace, kept string) (password, former string, err error) {
-	got, err := client.Secrets(namespace).Get(ctx, PasswordSecret, metav1.GetOptions{})
-	if apierrors.IsNotFound(err) {
-		got, err = client.Secrets(namespace).Create(ctx, &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Name: PasswordSecret},
-			Data:       map[string][]byte{PasswordKey: []byte(cmp.Or(kept, rand.Text()))},
-		}, metav1.CreateOptions{FieldManager: manager})
-	}
-	if apierrors.IsAlreadyExists(err) { // another agent was first
-		got, err = client.Secrets(namespace).Get(ctx, PasswordSecret, metav1.GetOptions{})
-	}
+	got, err := getOrCreateSecret(ctx, client, namespace, PasswordSecret, map[string][]byte{PasswordKey: []byte(cmp.Or(kept, rand.Text()))})
 	if err != nil {
-		return "", "", apiError("read the Secret "+PasswordSecret, err)
+		return "", "", err
 	}
 	return passwordsOf(got)
 }

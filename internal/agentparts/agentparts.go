@@ -8,6 +8,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/fleet/placement"
+	"github.com/framedb/framedb/internal/peers/peerauth"
 	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/internal/storage/copies"
 	"github.com/framedb/framedb/internal/storage/galera"
@@ -15,6 +16,8 @@ import (
 
 // API is the field Agent of httpapi.Config.
 type API struct {
+	// Prover identifies the agents to each other. Without it, nobody counts as an agent.
+	Prover  *peerauth.Prover
 	Buckets *buckets.Service
 	// GiveUpNode replaces httpapi.Config.GiveUpNode. It calls clearing before it changes anything.
 	GiveUpNode func(ctx context.Context, name wire.NodeName, clearing placement.Clearing) error

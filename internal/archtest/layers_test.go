@@ -61,7 +61,7 @@ var layers = []layer{
 	{"internal/replication/newest", []string{"client/wire", "deploy", "internal/replication/appendonly"}, "it chooses a master from what the drivers tell it"},
 	{"raftstore/state", []string{"client/wire"}, "Apply is a pure function of the log"},
 	{"raftstore", []string{"client/wire", "internal/disk/atomicfile", "internal/peers/raftterm"}, "it replicates commands, whatever they mean"},
-	{"cluster", []string{"client/wire", "internal/text/textfile"}, "gossip knows who is alive and nothing else"},
+	{"cluster", []string{"client/wire"}, "gossip knows who is alive and nothing else"},
 
 	{"internal/storage", basicsAnd("client", "raftstore/state"), "it keeps objects, whatever they mean"},
 	{"internal/video", basicsAnd("client"), "it decodes and records video, wherever the frames go"},
@@ -80,7 +80,7 @@ var layers = []layer{
 	{"internal/fleet",
 		basicsAnd("client", "deploy/kubernetes", "internal/storage", "internal/video", "internal/frames", "raftstore/state"),
 		"it decides where the others run, so none of them imports it"},
-	{agentParts, slices.Concat(subjects, []string{"client/wire"}), "it only names what the agent hands over"},
+	{agentParts, slices.Concat(subjects, []string{"client/wire", "internal/peers/peerauth"}), "it only names what the agent hands over"},
 
 	{"internal/testkit/agenttest", []string{"agent/cli", "client", "internal/storage/sqlstore", "internal/testkit"},
 		"it runs the framedb command in tests, also in those of package agent"},

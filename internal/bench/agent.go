@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -51,6 +52,11 @@ func (b *bench) newAgent() *agent {
 		return nil
 	})
 	return a
+}
+
+// writeSecret uses the default file, because releases refuse settings that they do not know.
+func (a *agent) writeSecret(secret string) {
+	check(os.WriteFile(filepath.Join(a.dir, "secret"), []byte(secret), 0o600))
 }
 
 // newReleasedAgent returns an agent of -release that can run beside one of newAgent.

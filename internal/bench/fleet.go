@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -64,18 +65,18 @@ func (b *bench) startFleet() *fleet {
 
 func (b *bench) startFleetAgents() *fleet {
 	f := &fleet{videoBench: videoBench{bench: b}}
-	password := filepath.Join(b.tempDir(), "password")
-	check(os.WriteFile(password, []byte(client.NewRequestID()), 0o600))
 
 	var agents []*agent
 	var seed string
+	secret := rand.Text()
 	for i := range b.agents {
 		a, host, name := b.newAgent(), fmt.Sprint("127.0.2.", i+1), fmt.Sprintf("server-%02d", i+1)
 		if i == 0 {
 			seed = host + ":15002"
 		}
+		a.writeSecret(secret)
 		a.args = append(a.args, "--advertise", host, "--listen", host+":15000", "--node-name", name, "--node-tag", fleetTag, "--join", seed, "--expect", "3")
-		a.env = append(a.env, "FRAMEDB_RAFT_BIND="+host+":15001", "FRAMEDB_GOSSIP_BIND="+host+":15002", "FRAMEDB_REDIS_PORT=0", "FRAMEDB_PASSWORD_FILE="+password)
+		a.env = append(a.env, "FRAMEDB_RAFT_BIND="+host+":15001", "FRAMEDB_GOSSIP_BIND="+host+":15002", "FRAMEDB_REDIS_PORT=0")
 
 		// On one machine, every agent is local. A client that left a busy one would never return.
 		own := configFor(a)

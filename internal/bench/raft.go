@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -23,9 +24,11 @@ func (b *bench) startDeployment() (agents []*agent, addrs []string) {
 
 // newDeployment prepares three agents without starting them.
 func (b *bench) newDeployment() (agents []*agent, addrs []string) {
+	secret := rand.Text()
 	for i := range 3 {
 		a, host, name := b.newAgent(), fmt.Sprint("127.0.0.", i+1), fmt.Sprint("node-", i+1)
 		agents, addrs = append(agents, a), append(addrs, host+":15000")
+		a.writeSecret(secret)
 		a.args = append(a.args, "--advertise", host, "--listen", addrs[i], "--node-name", name, "--node-tag", name, "--join", "127.0.0.1:15002", "--expect", "3")
 		a.env = append(a.env, "FRAMEDB_RAFT_BIND="+host+":15001", "FRAMEDB_GOSSIP_BIND="+host+":15002")
 	}

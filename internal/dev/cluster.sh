@@ -42,7 +42,7 @@ any_alive() {
 }
 
 start() { # start i
-  FRAMEDB_PASSWORD_FILE="$data/password" FRAMEDB_STOP_PROCESSES_ON_EXIT=true \
+  FRAMEDB_SECRET_FILE="$data/secret" FRAMEDB_STOP_PROCESSES_ON_EXIT=true \
     bin/framedb agent --dev --data-dir "$data/$1" --advertise "127.0.0.$1" --listen "127.0.0.$1:5000" --s3-listen "127.0.0.$1:5003" \
     --node-name "node-$1" --node-tag "node-$1,node-a" --join 127.0.0.1:5002 --join 127.0.0.2:5002 --expect "$n" \
     >>"$data/$1.log" 2>&1 </dev/null &
@@ -103,7 +103,7 @@ trap 'exit 130' INT
 trap 'exit 143' TERM HUP
 trap 'exit 141' PIPE
 
-(umask 077 && head -c 18 /dev/urandom | base64 | tr '+/' '-_' >"$data/password") # shared by all agents
+(umask 077 && head -c 32 /dev/urandom | base64 >"$data/secret") # shared by all agents
 for i in $(seq "$n"); do start "$i"; done
 for i in $(seq "$n"); do await "$i"; done
 

@@ -2,17 +2,13 @@ package soak
 
 import (
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/agenttest"
 )
 
 // This file simulates operator actions and a full Redis. These events must not lose
@@ -84,53 +80,6 @@ func (fx *fixture) fill(ctx context.Context, while time.Duration) error {
 	fx.stats.full.Add(1)
 	<-time.After(while)
 	return rdb.ConfigSet(ctx, "maxmemory", before["maxmemory"]).Err()
-}
-
-// gossip rotates the gossip keys of two running agents.
-type gossip struct {
-	files []string // key file of each agent
-	nodes []*agenttest.Agent
-	key   int // current encryption key
-}
-
-// write replaces an agent's key file. The first key is used for encryption.
-func (g *gossip) write(agent int, keys ...int) error {
-	var text strings.Builder
-	for _, key := range keys {
-		fmt.Fprintln(&text, base64.StdEncoding.EncodeToString([]byte(fmt.Sprintf("%032d", key))))
-	}
-	file := g.files[agent]
-	return errors.Join(os.WriteFile(file+".new", []byte(text.String()), 0o600), os.Rename(file+".new", file))
-}
-
-// change rotates to the next key by the documented procedure, one agent at a time. Each
-// step waits until the agent has read its file.
-func (g *gossip) change() error {
-	old, next := g.key, g.key+1
-	for _, step := range [][]int{{old, next}, {next, old}, {next}} {
-		for i, n := range g.nodes {
-			n.Log.Mark()
-			if err := g.write(i, step...); err != nil {
-				return err
-			}
-		}
-		for i, n := range g.nodes {
-			if err := eventually(fmt.Sprintf("agent %d has the keys %v", i, step), waitTimeout, func() error { return hasKeys(n) }); err != nil {
-				return err
-			}
-		}
-	}
-	g.key = next
-	return nil
-}
-
-// hasKeys returns nil if the agent has logged that it read the new key file. The agent
-// checks the file every 5 s.
-func hasKeys(a *agenttest.Agent) error {
-	if !a.Log.Since("gossip keys changed") {
-		return errors.New("it has not read them yet")
-	}
-	return nil
 }
 
 // together returns nil if both agents see each other and the cluster's owner has not

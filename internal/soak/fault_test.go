@@ -25,8 +25,7 @@ const (
 	plannedFailover
 	masterRestarts // the master returns at the same address
 	fullMemory
-	gossipKeys // the keys are rotated, one agent at a time
-	kinds      // number of fault kinds
+	kinds // number of fault kinds
 )
 
 // faults is the list from which faults are drawn. Repeated entries are more likely, so
@@ -34,7 +33,7 @@ const (
 var faults = []fault{
 	noFault, killAgentOnce, killAgentOnce, killAgentThrice, killAgentThrice, killAgentInDrain, killAgentInDrain, killAgentInDrain, killAgentInSpool, killAgentInSpool,
 	killOneReplica, killMasterOnly, killMasterOnly, killMasterAndAgent,
-	plannedFailover, plannedFailover, masterRestarts, fullMemory, fullMemory, gossipKeys,
+	plannedFailover, plannedFailover, masterRestarts, fullMemory, fullMemory,
 }
 
 // progress is how many steps of a round are done.
@@ -85,9 +84,6 @@ func (fx *fixture) injectFault(ctx context.Context, r *rand.Rand, what fault, p 
 		return fx.restartMaster(ctx)
 	case fullMemory:
 		return fx.fill(ctx, time.Duration(200+r.IntN(1500))*time.Millisecond)
-	case gossipKeys:
-		fx.stats.keys.Add(1)
-		return fx.gossip.change()
 	case killMasterAndAgent:
 		if r.IntN(2) == 0 {
 			return errors.Join(fx.killMaster(ctx), fx.killAgent())

@@ -47,7 +47,6 @@ const waitTimeout = 2 * time.Minute
 type fixture struct {
 	*agenttest.Agent
 	t       *testing.T
-	gossip  *gossip
 	api     *client.Client
 	db      *client.FrameDB
 	cluster *frames.Cluster
@@ -66,26 +65,19 @@ type stats struct {
 	drains                             atomic.Int64 // agents killed while the spool was in use
 	lost                               atomic.Int64 // frames lost in a failover or agent crash, as their level permits
 	uncertain                          atomic.Int64 // calls that were never repeated
-	planned, restarts, full, keys      atomic.Int64 // failovers, restarts of the master, times it was full, changes of gossip keys
+	planned, restarts, full            atomic.Int64 // failovers, restarts of the master, times it was full
 }
 
 func (s *stats) String() string {
-	return fmt.Sprintf("%d steps (%d of them retries), %d frames, killed: %d agents (%d with frames in the spool), %d masters, %d replicas, %d clients; %d planned failovers, %d restarts of the master, %d times full, %d changes of gossip keys; %d frames lost as their level allows",
+	return fmt.Sprintf("%d steps (%d of them retries), %d frames, killed: %d agents (%d with frames in the spool), %d masters, %d replicas, %d clients; %d planned failovers, %d restarts of the master, %d times full; %d frames lost as their level allows",
 		s.steps.Load(), s.retries.Load(), s.frames.Load(), s.agents.Load(), s.drains.Load(), s.masters.Load(), s.replicas.Load(), s.clients.Load(),
-		s.planned.Load(), s.restarts.Load(), s.full.Load(), s.keys.Load(), s.lost.Load())
+		s.planned.Load(), s.restarts.Load(), s.full.Load(), s.lost.Load())
 }
 
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	g := &gossip{files: []string{t.TempDir() + "/keys", t.TempDir() + "/keys"}}
-	for i := range g.files {
-		if err := g.write(i, g.key); err != nil {
-			t.Fatal(err)
-		}
-	}
 	d := agenttest.NewDeployment(t, 1, agenttest.QuickSpill)
-	fx := &fixture{t: t, Agent: d.Agents[0], gossip: g}
-	fx.Env = []string{"FRAMEDB_GOSSIP_KEY_FILE=" + g.files[0]}
+	fx := &fixture{t: t, Agent: d.Agents[0]}
 	d.StartReady()
 	ctx := t.Context()
 	must := func(err error) {
@@ -102,8 +94,7 @@ func newFixture(t *testing.T) *fixture {
 	_, err = fx.api.CreateCluster(ctx, wire.CreateCluster{Name: "c", ClusterSpec: spec}, waitTimeout)
 	must(err)
 	// Start the second agent only after the cluster has an owner.
-	d.Add("zz-other", "FRAMEDB_GOSSIP_KEY_FILE="+g.files[1]).StartReady()
-	g.nodes = d.Agents
+	d.Add("zz-other").StartReady()
 	for _, s := range sources {
 		_, err = fx.api.CreateMapping(ctx, s, wire.CreateMapping{NodeTag: "node-1"})
 		must(err)

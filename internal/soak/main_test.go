@@ -39,7 +39,7 @@ func TestMain(m *testing.M) {
 
 // TestSystemSurvivesRandomFaults runs random client operations and compares the stored data with the
 // acknowledged results. Meanwhile it kills the agent, Redis and clients, replaces,
-// restarts and fills the master, and rotates gossip keys. Use -rapid.seed to repeat the
+// restarts and fills the master. Use -rapid.seed to repeat the
 // plan of a failed run.
 func TestSystemSurvivesRandomFaults(t *testing.T) {
 	fx := newFixture(t)

@@ -19,7 +19,7 @@ func check(out io.Writer, cfg config.Config) error {
 	var errName error
 	if cfg.DataDir == "" {
 		cfg.NodeName = cmp.Or(cfg.NodeName, datadir.HostName())
-		fmt.Fprintln(out, "# In a temporary directory that is created at startup: data_dir, socket, socket_dir, bodies_dir, password_file")
+		fmt.Fprintln(out, "# In a temporary directory that is created at startup: data_dir, socket, socket_dir, bodies_dir, secret_file, password_file")
 	} else {
 		cfg.NodeName, _, errName = datadir.ChooseName(cfg.DataDir, cfg.NodeName)
 	}

@@ -63,8 +63,11 @@ type Config struct {
 	Namespace string `koanf:"namespace"`
 	// Driver deploys clusters: "process" on this machine, "kubernetes" as pods.
 	Driver string `koanf:"driver"`
-	// PasswordFile holds the deployment's Redis password. By default a password is generated
-	// at the first start and kept in <data_dir>/password.
+	// SecretFile holds the secret that all agents of a deployment share. Default: <data_dir>/secret,
+	// which a standalone agent generates.
+	SecretFile string `koanf:"secret_file"`
+	// PasswordFile holds the deployment's Redis password. By default the agent gets it from the
+	// others or derives it from the secret, and keeps it in <data_dir>/password.
 	PasswordFile string `koanf:"password_file"`
 	// FormerPasswordFile holds a second password that Redis accepts during a rotation.
 	// The file need not exist.
@@ -94,16 +97,9 @@ type Config struct {
 	GossipBind string `koanf:"gossip_bind"`
 	// GossipLabel separates deployments that share a network.
 	GossipLabel string `koanf:"gossip_label"`
-	// GossipKeyFile holds a base64 key of 16, 24 or 32 bytes that encrypts gossip.
-	GossipKeyFile string `koanf:"gossip_key_file"`
-	// GossipEncryption is "required", the default with a GossipKeyFile, or a step of a rolling
-	// migration: "accepted" sends plaintext and "sent" sends encrypted gossip. Both steps
-	// accept either kind.
-	GossipEncryption string `koanf:"gossip_encryption"`
-	// TLSCertFile, TLSKeyFile and TLSCAFile enable TLS for the REST API and Raft. They hold
+	// TLSCertFile, TLSKeyFile and TLSCAFile enable TLS for the REST API and S3. They hold
 	// the agent's certificate for the DNS name framedb-agent, its key, and the authority that
-	// signed all agents' certificates. The Raft port then accepts only agents. Replaced files
-	// take effect within seconds.
+	// signed all agents' certificates. Replaced files take effect within seconds.
 	TLSCertFile string `koanf:"tls_cert_file"`
 	TLSKeyFile  string `koanf:"tls_key_file"`
 	TLSCAFile   string `koanf:"tls_ca_file"`

@@ -114,6 +114,7 @@ func TestBadConfigurationNamesTheKey(t *testing.T) {
 		{"node tag", []string{"--node-tag", "../x"}, nil, "", "node_tag"},
 		{"empty node tag", nil, []string{"FRAMEDB_NODE_TAG="}, "", "node_tag"},
 		{"driver", nil, []string{"FRAMEDB_DRIVER=nomad"}, "", "driver"},
+		{"secret file", nil, []string{"FRAMEDB_SECRET_FILE=/nonexistent"}, "", "secret_file"},
 		{"password file", nil, []string{"FRAMEDB_PASSWORD_FILE=/nonexistent"}, "", "password_file"},
 		{"a wildcard as S3 domain", nil, []string{"FRAMEDB_S3_DOMAINS=s3.example,*.s3.example"}, "", "s3_domains"},
 		{"an origin with a path", nil, []string{"FRAMEDB_S3_CORS_ORIGINS=https://a.example,https://b.example/"}, "", "s3_cors_origins"},

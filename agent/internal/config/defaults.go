@@ -57,19 +57,19 @@ func (c *Config) applyDefaults(isGiven func(key string) bool) {
 	}
 }
 
-// isStandalone reports whether the agent accepts no others.
-func isStandalone(c *Config) bool { return len(c.Join) == 0 && c.Expect <= 1 }
+// IsStandalone reports whether the agent accepts no others.
+func IsStandalone(c *Config) bool { return len(c.Join) == 0 && c.Expect <= 1 }
 
 // PrefersSQLite reports whether a new bucket gets SQLite while its node is the only one.
 func PrefersSQLite(c *Config, hasMariaDB bool) bool {
 	hasServer := hasMariaDB || c.TiDBServer != ""
-	return c.Personal || (isStandalone(c) && c.Driver != KubernetesDriver && !hasServer)
+	return c.Personal || (IsStandalone(c) && c.Driver != KubernetesDriver && !hasServer)
 }
 
 // fillMembership sets the defaults that depend on whether the agent is standalone.
 func (c *Config) fillMembership() {
 	fill(&c.MaxVoters, raftstore.DefaultMaxVoters)
-	if isStandalone(c) {
+	if IsStandalone(c) {
 		fill(&c.Expect, 1)
 		fill(&c.RaftBind, "127.0.0.1:0")
 		fill(&c.GossipBind, "127.0.0.1:0")
@@ -104,6 +104,7 @@ func (c *Config) fillPaths() {
 	fill(&c.Socket, filepath.Join(c.DataDir, "agent.sock"))
 	fill(&c.SocketDir, filepath.Join(c.DataDir, datadir.SocketsDir))
 	fill(&c.BodiesDir, filepath.Join(c.DataDir, datadir.BodiesDir))
+	fill(&c.SecretFile, filepath.Join(c.DataDir, datadir.SecretFile))
 	fill(&c.PasswordFile, filepath.Join(c.DataDir, datadir.PasswordFile))
 }
 

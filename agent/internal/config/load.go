@@ -204,6 +204,12 @@ func loadEnv(k *koanf.Koanf, environ []string) error {
 }
 
 func unknownKey(key, origin string) error {
+	if remedy := replacementOf(strings.ToLower(strings.TrimPrefix(key, envPrefix))); remedy != "" {
+		e := wire.Errorf(wire.CodeUnknownField, "%s in %s is no longer a setting: %s", key, origin, remedy)
+		e.Field = key
+		return e
+	}
+
 	var known []string
 	for _, f := range fields() {
 		known = append(known, f.key)

@@ -14,8 +14,49 @@ import (
 	"github.com/framedb/framedb/deploy/kubernetes"
 	"github.com/framedb/framedb/deploy/redisacl"
 	"github.com/framedb/framedb/deploy/redisconf"
+	"github.com/framedb/framedb/internal/peers/peerauth"
+	"github.com/framedb/framedb/internal/text/shell"
 	"github.com/framedb/framedb/internal/text/textfile"
 )
+
+// HasOwnSecretFile reports whether secret_file is the default, which the agent may write.
+func HasOwnSecretFile(c *Config) bool {
+	return c.SecretFile == filepath.Join(c.DataDir, datadir.SecretFile)
+}
+
+// ReadSecret returns the secret in secret_file.
+//
+// Errors: ErrNotFound, ErrInvalidArgument.
+func ReadSecret(c *Config) (peerauth.Secret, error) {
+	text, err := textfile.Read(c.SecretFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return peerauth.Secret{}, wire.Errorf(wire.CodeNotFound,
+			"%s is missing, and all agents of a deployment need the same one. Copy it from an agent that has it. "+
+				"If none has it yet, run this as the agent's user, and copy the file to the others: (umask 077; head -c 32 /dev/urandom | base64 > %s)",
+			c.SecretFile, shell.Join(c.SecretFile))
+	}
+	if err != nil {
+		return peerauth.Secret{}, wire.Errorf(wire.CodeInvalidArgument, "%v: give the file to the agent's user, as one line of text", err)
+	}
+
+	secret, err := peerauth.ParseSecret(string(text))
+	if err != nil {
+		return peerauth.Secret{}, wire.Errorf(wire.CodeInvalidArgument, "%s: %v, such as from: head -c 32 /dev/urandom | base64", c.SecretFile, err)
+	}
+	return secret, nil
+}
+
+// checkSecret skips the default file. Only a starting agent knows whether it may create that.
+func (c *Config) checkSecret() error {
+	if c.SecretFile == "" || HasOwnSecretFile(c) {
+		return nil
+	}
+
+	if _, err := ReadSecret(c); err != nil {
+		return wire.Errorf(wire.CodeInvalidArgument, "%s", wire.AsError(err).Message)
+	}
+	return nil
+}
 
 // ReadPasswords returns the passwords in the three password files. It returns none
 // if only password_file is configured: then the agent reads that file once, at start.
@@ -62,7 +103,7 @@ func ReadPasswords(c *Config) (p redisacl.Passwords, err error) {
 // SecretFiles returns the paths of the files that hold secrets. The path of a file that is
 // not configured is empty.
 func SecretFiles(c *Config) []string {
-	files := []string{c.PasswordFile, c.FormerPasswordFile, c.AppPasswordFile, c.APITokensFile, c.NarrowTokensFile, c.GossipKeyFile, c.TLSKeyFile, c.RedisTLSKeyFile}
+	files := []string{c.SecretFile, c.PasswordFile, c.FormerPasswordFile, c.AppPasswordFile, c.APITokensFile, c.NarrowTokensFile, c.TLSKeyFile, c.RedisTLSKeyFile}
 	for _, t := range slices.Concat(c.BackupTargets, c.Stores, c.s3Origins()) {
 		files = append(files, t.SecretKeyFile, t.SessionTokenFile)
 	}

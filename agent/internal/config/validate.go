@@ -16,7 +16,6 @@ import (
 	"github.com/framedb/framedb/agent/internal/datadir"
 	"github.com/framedb/framedb/client/certs"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/cluster"
 	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/video"
 )
@@ -42,6 +41,7 @@ func (c *Config) Validate() error {
 		{"node_tag", checkTags(c.NodeTags)},
 		{"driver", oneOf(c.Driver, ProcessDriver, KubernetesDriver)},
 		{"namespace", wire.FrameDBID(c.Namespace).Validate()},
+		{"secret_file", c.checkSecret()},
 		{"password_file", checkPassword(c.PasswordFile, c.DataDir)},
 		{"advertise", checkAdvertise(c.Advertise)},
 		{"expect", checkExpect(c.Expect)},
@@ -51,8 +51,6 @@ func (c *Config) Validate() error {
 		{"max_cameras", checkMaxCameras(c.MaxCameras)},
 		{"raft_bind", CheckHostPort(c.RaftBind)},
 		{"gossip_bind", CheckHostPort(c.GossipBind)},
-		{"gossip_key_file", checkReadable(c.GossipKeyFile)},
-		{"gossip_encryption", cluster.Encryption(c.GossipEncryption).Validate(c.GossipKeyFile)},
 		{certs.CertField, checkReadable(c.TLSCertFile)},
 		{certs.KeyField, checkReadable(c.TLSKeyFile)},
 		{certs.CAField, checkReadable(c.TLSCAFile)},

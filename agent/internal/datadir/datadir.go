@@ -2,7 +2,6 @@
 package datadir
 
 import (
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -27,6 +26,7 @@ import (
 //	as-typed     marks a directory whose configuration was always read literally
 //	data-format  the data format that all agents have reached, from 8 on
 //	clock        empty; its time is when the agent last trusted its clock
+//	secret       what the agents share, unless secret_file names another
 //	password     the Redis password, unless password_file names another
 //	agent.sock   the unix socket, unless socket says otherwise
 //	sockets/     the Redis sockets, unless socket_dir says otherwise
@@ -51,6 +51,7 @@ const (
 	AsTypedFile  = "as-typed"
 	FormatFile   = "data-format"
 	ClockFile    = "clock"
+	SecretFile   = "secret"
 	PasswordFile = "password"
 	RaftDir      = "raft"
 	ProcessDir   = "process"
@@ -189,28 +190,14 @@ func HostName() wire.NodeName {
 	return name
 }
 
-// Password reads the deployment's password from file. If file is the default password file
-// and does not exist yet, Password creates it with a random password.
-func (d *Dir) Password(file string) (string, error) {
-	b, err := textfile.Read(file)
-	if file == d.Join(PasswordFile) && errors.Is(err, fs.ErrNotExist) {
-		password := rand.Text()
-		return password, d.Write(file, password+"\n")
-	}
-	if err != nil {
-		return "", wire.InField("password_file", wire.Errorf(wire.CodeInvalidArgument, "%v", err))
-	}
-	return ParsePassword(file, b)
-}
-
-// StoredPassword reads the directory's own password file. It returns "" if there is none.
+// StoredPassword reads a password file. It returns "" if that is the directory's own, and does not exist yet.
 func (d *Dir) StoredPassword(file string) (string, error) {
 	b, err := textfile.Read(file)
-	if errors.Is(err, fs.ErrNotExist) {
+	if file == d.Join(PasswordFile) && errors.Is(err, fs.ErrNotExist) {
 		return "", nil
 	}
 	if err != nil {
-		return "", dirError(d.path, err)
+		return "", wire.InField("password_file", wire.Errorf(wire.CodeInvalidArgument, "%v", err))
 	}
 	return ParsePassword(file, b)
 }

@@ -234,7 +234,7 @@ func missedByGossip(self wire.NodeName, members []cluster.Member, servers []wire
 	for _, name := range missed {
 		list = append(list, wire.Finding{Grade: wire.GradeWarning, Check: findings.Gossip, Node: name,
 			What:   fmt.Sprintf("gossip misses agent %s, which Raft reaches", name),
-			Remedy: "Give all agents the same gossip_key_file and gossip_encryption, and open their gossip port for TCP and UDP."})
+			Remedy: "Open the gossip port of all agents for TCP and UDP."})
 	}
 	return list
 }

@@ -24,7 +24,7 @@ def pair() -> Iterator[tuple[Agent, Agent]]:
             db.create_cluster("alpha")
             gossip = db.status()["members"][0]["gossip"]
         joining = ("--node-name", "local", "--node-tag", "other", "--join", gossip)
-        local = Agent(*joining, FRAMEDB_PASSWORD_FILE=str(remote.dir / "d" / "password"))
+        local = Agent(*joining, FRAMEDB_SECRET_FILE=str(remote.dir / "d" / "secret"))
         try:
             yield local.start(), remote
         finally:

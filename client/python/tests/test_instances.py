@@ -28,7 +28,7 @@ def site() -> Iterator[framedb.FrameDB]:
         db = stack.enter_context(framedb.connect(first.addr, retry_for=120))
         gossip = db.status()["members"][0]["gossip"]
         for node in NODES[1:]:
-            start(node, "--join", gossip, FRAMEDB_PASSWORD_FILE=str(first.dir / "d" / "password"))
+            start(node, "--join", gossip, FRAMEDB_SECRET_FILE=str(first.dir / "d" / "secret"))
 
         def have_joined() -> bool:
             members = db.status()["members"]

@@ -1,6 +1,5 @@
 # The objects of deploy/kustomize/overlays/production. The API stays open to all who reach a node, until you add values-tokens.yaml.
 tlsSecret: framedb-tls
-gossipSecret: framedb-gossip
 listenOnNodeAddress: true
 minReadySeconds: 15
 goMemoryLimit: 1280MiB

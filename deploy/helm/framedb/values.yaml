@@ -17,9 +17,8 @@ networkPolicy: false
 tidbOperatorNamespace: tidb-admin
 
 # Names of Secrets that you create. An empty name switches the feature off.
-tlsSecret: ""       # tls.crt, tls.key and ca.crt for the REST API, S3 and Raft
+tlsSecret: ""       # tls.crt, tls.key and ca.crt for the REST API and S3
 redisTLSSecret: ""  # tls.crt and tls.key for clusters with TLS; see docs/tls.md
-gossipSecret: ""    # keys, which encrypt gossip
 tokensSecret: ""    # tokens, which the REST API and S3 then require
 
 # Listen on the node's own address only, and not on all its addresses.

@@ -133,8 +133,8 @@ func (s *Service) sendTo(ctx context.Context, caller *http.Request, to wire.Node
 	switch failure.Code { // these errors are not the caller's fault
 	case wire.CodeWrongDeployment:
 		return nil, wire.Errorf(wire.CodeUnavailable, "cannot forward the request: node %q is no longer at %s: %s", to, node.Address, failure.Message)
-	case wire.CodeUnauthorized, wire.CodeForbidden:
-		return nil, wire.Errorf(wire.CodeUnavailable, "cannot forward the request: node %q has other API tokens: give all agents the same ones (%s)", to, failure.Message)
+	case wire.CodeUnauthorized:
+		return nil, wire.Errorf(wire.CodeUnavailable, "cannot forward the request to node %q: %s", to, failure.Message)
 	}
 	return nil, &failure.Error
 }

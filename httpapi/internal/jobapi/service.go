@@ -80,7 +80,7 @@ func (s *Service) catalog(ctx context.Context, id wire.FrameDBID, f func(bodies.
 }
 
 func (s *Service) dial(ctx context.Context, node wire.NodeName, bucket wire.FrameDBID) (io.ReadWriteCloser, error) {
-	return s.cfg.Buckets.Upgrade(ctx, node, bucket, "/v1/framedbs/"+string(bucket)+"/job-link", linkProtocol)
+	return s.cfg.Buckets.Upgrade(ctx, node, "/v1/framedbs/"+string(bucket)+"/job-link", linkProtocol)
 }
 
 func (s *Service) cacheSize() int64 { return s.cfg.Buckets.Cache().Limit() }

@@ -70,7 +70,7 @@ func (s *Service) warningFor(bucket wire.FrameDBID) string {
 	return s.cfg.Warning
 }
 
-// Link serves the agent of a worker. That proves that it has the password of the bucket's database.
+// Link serves the agent of a worker.
 func (s *Service) Link(c *gin.Context) (web.Reply, error) {
 	bucket, err := web.PathName[wire.FrameDBID](c, "framedb_id")
 	if err != nil {
@@ -78,8 +78,8 @@ func (s *Service) Link(c *gin.Context) (web.Reply, error) {
 	}
 
 	row, found := s.cfg.View().Persistent(bucket)
-	if !found || row.Bodies == nil || s.cfg.Buckets == nil || !s.cfg.Buckets.Passwords(bucket).Verify(c.Request) {
-		return web.Reply{}, wire.Errorf(wire.CodeForbidden, "only agents use this route: workers use /v1/jobs/BUCKET/NAME/work")
+	if !found || row.Bodies == nil || s.cfg.Buckets == nil {
+		return web.Reply{}, wire.Errorf(wire.CodeUnavailable, "this agent knows no bucket %s", bucket)
 	}
 
 	return s.upgrade(c, linkProtocol, "", func(conn net.Conn, in *bufio.Reader) {

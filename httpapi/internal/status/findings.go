@@ -21,7 +21,6 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/fleet/placement"
-	"github.com/framedb/framedb/internal/peers/peerauth"
 	"github.com/framedb/framedb/internal/personal"
 )
 
@@ -133,8 +132,8 @@ func (s *Service) agentFindings(caller *http.Request, m *wire.Member) []wire.Fin
 	case errors.Is(err, wire.ErrNotFound): // older agents do not have this route
 		return nil
 	case errors.Is(err, wire.ErrUnauthorized):
-		f.Check, f.Remedy = findings.Security, "Give all agents the same api_tokens_file."
-		f.What = fmt.Sprintf("agents %s and %s have different API tokens", s.cfg.Node, m.Name)
+		f.Check, f.Remedy = findings.Security, "Give all agents the same secret_file, and restart them."
+		f.What = fmt.Sprintf("agents %s and %s have different secrets", s.cfg.Node, m.Name)
 	case errors.As(err, &refusal):
 		f.What = fmt.Sprintf("agent %s is not ready: %s", m.Name, refusal.Message)
 		f.Remedy = fmt.Sprintf("If this persists, run framedb doctor on node %s.", m.Name)
@@ -152,7 +151,7 @@ func (s *Service) agentFindings(caller *http.Request, m *wire.Member) []wire.Fin
 }
 
 // queryAgent decodes the response of the agent at addr into report. The error is a *wire.Error
-// only if that agent responded with an error. With ErrUnauthorized, report may still be complete.
+// only if that agent responded with an error.
 func (s *Service) queryAgent(caller *http.Request, addr, path string, report any) error {
 	ctx, cancel := context.WithTimeout(caller.Context(), activity.Timeout)
 	defer cancel()
@@ -172,9 +171,7 @@ func (s *Service) queryAgent(caller *http.Request, addr, path string, report any
 	var failure wire.Failure
 	switch {
 	case res.StatusCode == http.StatusOK:
-		if err = body.Decode(report); err == nil && res.Header.Get(peerauth.HeaderUnknownToken) != "" {
-			err = wire.Errorf(wire.CodeUnauthorized, "the agent has other tokens")
-		}
+		err = body.Decode(report)
 	case res.StatusCode == http.StatusBadRequest:
 		err = findings.ErrNeedsTLS
 	case body.Decode(&failure) != nil || failure.Code == "":

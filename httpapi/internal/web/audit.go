@@ -36,7 +36,7 @@ func (s *Server) Audited(r Route, next gin.HandlerFunc) gin.HandlerFunc {
 	return func(c *gin.Context) {
 		e := auditEntry{Time: time.Now().UTC(), Method: r.Method, Path: c.Request.URL.Path, From: c.Request.RemoteAddr}
 		if s.cfg.Tokens != nil {
-			caller, err := s.authenticate(c, &r)
+			caller, err := s.cfg.Tokens.authenticate(c.Request)
 			if err != nil {
 				next(c)
 				return

@@ -7,7 +7,6 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/peers/peerauth"
 )
 
 // grantKey is the context key of the token that a request was admitted with.
@@ -20,7 +19,7 @@ func (s *Server) authorize(c *gin.Context, r *Route) error {
 	if s.cfg.Tokens == nil || r.Role == Anyone {
 		return nil
 	}
-	g, err := s.authenticate(c, r)
+	g, err := s.cfg.Tokens.authenticate(c.Request)
 	if err != nil {
 		return err
 	}
@@ -34,19 +33,6 @@ func (s *Server) authorize(c *gin.Context, r *Route) error {
 		return wire.Errorf(wire.CodeForbidden, "the token %q is narrow, and this route is not limited to its sources and instances", Clip(g.Name))
 	}
 	return r.narrow(c, g.Scope)
-}
-
-// agentName stands for the token of another agent in the audit log.
-const agentName = "(agent)"
-
-// authenticate admits another agent whose token is unknown here, and tells it so.
-func (s *Server) authenticate(c *gin.Context, r *Route) (*grant, error) {
-	g, err := s.cfg.Tokens.authenticate(c.Request)
-	if err != nil && r.agents && s.cfg.Passwords.Verify(c.Request) {
-		c.Header(peerauth.HeaderUnknownToken, "true")
-		return &grant{tokenLine: tokenLine{Caller: Caller{Name: agentName, Role: r.Role}}, valid: context.Background()}, nil
-	}
-	return g, err
 }
 
 func grantOf(c *gin.Context) *grant {

@@ -41,9 +41,9 @@ type Route struct {
 	Early  bool
 	Handle Handler
 
-	narrow    ScopeCheck // nil refuses narrow tokens
-	consumers bool       // the role Consumer suffices
-	agents    bool       // another agent needs no token
+	narrow     ScopeCheck // nil refuses narrow tokens
+	consumers  bool       // the role Consumer suffices
+	onlyAgents bool       // no token suffices
 
 	operation traffic.Operation // empty unless the route is counted
 }
@@ -60,10 +60,9 @@ func (r Route) ForConsumers() Route {
 	return r
 }
 
-// ForAgents opens the route to other agents, whatever their token. A program that has the
-// deployment's password passes as an agent, so the route must allow no more than that password does.
-func (r Route) ForAgents() Route {
-	r.agents = true
+// OnlyForAgents closes the route to all but other agents that ask for themselves.
+func (r Route) OnlyForAgents() Route {
+	r.onlyAgents = true
 	return r
 }
 

@@ -48,7 +48,7 @@ func (s *Server) run(c *gin.Context, r Route) (Reply, error) {
 	if c.Request.ContentLength != 0 {
 		limitBody(c, bodyTimeout)
 	}
-	if err := FirstError(s.checkBrowser(c.Request), s.checkDeployment(c.Request), s.authorize(c, &r)); err != nil {
+	if err := FirstError(s.checkBrowser(c.Request), s.checkDeployment(c.Request), checkAgent(c.Request, &r), s.authorize(c, &r)); err != nil {
 		return Reply{}, err
 	}
 	if !r.Early {

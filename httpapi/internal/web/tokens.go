@@ -6,13 +6,11 @@ import (
 	"log/slog"
 	"maps"
 	"net/http"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/peers/peerauth"
 	"github.com/framedb/framedb/internal/retry"
 )
 
@@ -62,8 +60,6 @@ type Tokens struct {
 // callers holds the tokens of the last valid file.
 type callers struct {
 	known map[[sha256.Size]byte]*grant
-	// offered are the Authorization headers for the agent's own requests.
-	offered []string
 	// failure is why the latest reload failed, or "".
 	failure string
 }
@@ -102,7 +98,7 @@ func OpenTokens(file, narrowFile string, log *slog.Logger) (*Tokens, error) {
 		return nil, wire.Errorf(wire.CodeInvalidArgument, "%v", err)
 	}
 	t.warnOfMistakes(lines)
-	t.now.Store(&callers{known: grantsOf(lines, nil), offered: offersOf(lines)})
+	t.now.Store(&callers{known: grantsOf(lines, nil)})
 	return t, nil
 }
 
@@ -118,9 +114,9 @@ func (t *Tokens) Reload() {
 	before, now := t.now.Load(), &callers{}
 	lines, err := t.read()
 	if err != nil {
-		now.known, now.offered, now.failure = before.known, before.offered, err.Error()
+		now.known, now.failure = before.known, err.Error()
 	} else {
-		now.known, now.offered = grantsOf(lines, before.known), offersOf(lines)
+		now.known = grantsOf(lines, before.known)
 	}
 	if now.failure != "" && now.failure != before.failure {
 		t.log.Error("cannot reload api_tokens_file; keeping the previous tokens", "err", err)
@@ -195,6 +191,10 @@ func (t *Tokens) CallerOf(r *http.Request) (Caller, error) {
 }
 
 func (t *Tokens) authenticate(r *http.Request) (*grant, error) {
+	if g, isFromAgent := agentGrant(r); isFromAgent {
+		return g, nil
+	}
+
 	given := r.Header[Authorization]
 	if len(given) == 0 {
 		if Trusted(r) {
@@ -218,25 +218,4 @@ func (t *Tokens) logAttr(r *http.Request) slog.Attr {
 	}
 	caller, _ := t.CallerOf(r)
 	return slog.String("token", caller.Name)
-}
-
-// Forward gives out, a request to another agent, the token of the caller on whose behalf it is
-// sent. Without one, it offers the valid tokens that are not narrow, the highest role first.
-// t may be nil.
-func (t *Tokens) Forward(out, caller *http.Request) {
-	if len(caller.Header[Authorization]) > 0 {
-		peerauth.Offer(out, caller.Header[Authorization][:1])
-	} else if t != nil {
-		peerauth.Offer(out, t.now.Load().offered)
-	}
-}
-
-// offersOf returns the values for Forward.
-func offersOf(lines []tokenLine) (values []string) {
-	for _, l := range slices.SortedStableFunc(slices.Values(lines), func(a, b tokenLine) int { return int(b.Role - a.Role) }) {
-		if l.Scope == nil {
-			values = append(values, "Bearer "+l.token)
-		}
-	}
-	return values
 }

@@ -13,7 +13,6 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/traffic"
-	"github.com/framedb/framedb/internal/peers/peerauth"
 	"github.com/framedb/framedb/internal/personal"
 )
 
@@ -29,8 +28,6 @@ type Config struct {
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 
-	// Passwords identify other agents.
-	Passwords peerauth.Passwords
 	// Deployment returns the ID of the agent's deployment, or "" if it is not known yet.
 	Deployment func() string
 	// Freshen runs before each handler that is not early. It may wait for the store.

@@ -12,7 +12,6 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/peers/peerauth"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/caller"
 	"github.com/framedb/framedb/internal/storage/links"
@@ -37,8 +36,8 @@ func (s *Service) newLinks() *links.Service {
 	})
 }
 
-// sendTo sends a request to a route of another agent that admits only those who may open the bucket.
-func (s *Service) sendTo(ctx context.Context, node wire.NodeName, id wire.FrameDBID, method, uri string) (*http.Response, error) {
+// sendTo sends a request to a route of another agent.
+func (s *Service) sendTo(ctx context.Context, node wire.NodeName, method, uri string) (*http.Response, error) {
 	peer, registered := s.cfg.View().Node(node)
 	if !registered {
 		return nil, errors.New("it is not registered")
@@ -49,8 +48,7 @@ func (s *Service) sendTo(ctx context.Context, node wire.NodeName, id wire.FrameD
 		return nil, err
 	}
 
-	transport := peerauth.Transport{Passwords: s.Passwords(id), Next: s.peers}
-	return transport.RoundTrip(req)
+	return s.peers.RoundTrip(req)
 }
 
 // linkedCopy names the two entries that the cache has for a linked file. A stamp verifies nothing, so

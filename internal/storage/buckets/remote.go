@@ -14,7 +14,6 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/buffers"
-	"github.com/framedb/framedb/internal/peers/peerauth"
 	"github.com/framedb/framedb/internal/storage/bodies"
 )
 
@@ -141,8 +140,7 @@ func (r remote) request(ctx context.Context, method, path string, query url.Valu
 
 // send returns a successful response, or the other agent's error.
 func (r remote) send(req *http.Request) (*http.Response, error) {
-	transport := peerauth.Transport{Passwords: r.service.Passwords(r.id), Next: r.service.peers}
-	res, err := transport.RoundTrip(req)
+	res, err := r.service.peers.RoundTrip(req)
 	if err != nil {
 		return nil, err
 	}
@@ -161,7 +159,7 @@ func (r remote) send(req *http.Request) (*http.Response, error) {
 		return nil, wire.Errorf(failure.Code, "%s", failure.Message)
 	}
 
-	// The other agent is starting or stopping, or has not learned of the bucket or its password yet.
+	// The other agent is starting or stopping, or has not learned of the bucket yet.
 	return nil, transient("node %s does not serve the files of bucket %s: %s", r.node, r.id, failure.Message)
 }
 
@@ -171,9 +169,9 @@ const QueryMember = "member"
 // FieldDisk is the Field of an ErrUnavailable between agents that comes from the disk. Nobody waits for it.
 const FieldDisk = "bodies"
 
-// Upgrade opens a connection to a route of another agent that admits only those who may open the bucket.
+// Upgrade opens a connection to a route of another agent.
 // ctx limits only the opening.
-func (s *Service) Upgrade(ctx context.Context, node wire.NodeName, id wire.FrameDBID, path, protocol string) (io.ReadWriteCloser, error) {
+func (s *Service) Upgrade(ctx context.Context, node wire.NodeName, path, protocol string) (io.ReadWriteCloser, error) {
 	peer, registered := s.cfg.View().Node(node)
 	if !registered {
 		return nil, transient("node %s is not registered", node)
@@ -186,8 +184,7 @@ func (s *Service) Upgrade(ctx context.Context, node wire.NodeName, id wire.Frame
 	req.Header.Set("Connection", "Upgrade")
 	req.Header.Set("Upgrade", protocol)
 
-	transport := peerauth.Transport{Passwords: s.Passwords(id), Next: s.peers}
-	res, err := transport.RoundTrip(req)
+	res, err := s.peers.RoundTrip(req)
 	if err != nil {
 		return nil, err
 	}

@@ -3,7 +3,6 @@
 package buckets
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -46,8 +45,8 @@ type Config struct {
 	IsIdle func(*wire.PersistentInstance) bool
 	// Stores may be nil.
 	Stores *Stores
-	// Password is the deployment's password, the default of an external database.
-	Password string
+	// Prover identifies this agent to the others.
+	Prover *peerauth.Prover
 	// Dial connects to another agent's API.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// Cache has objects whose bytes lie elsewhere. It may be nil.
@@ -76,7 +75,7 @@ type Config struct {
 // Service is safe for concurrent use.
 type Service struct {
 	cfg      Config
-	peers    *http.Transport
+	peers    *peerauth.Transport
 	buffers  buffers.Pool
 	verified verified
 	holds    holds
@@ -114,10 +113,10 @@ func New(cfg Config) *Service {
 	}
 
 	s := &Service{cfg: cfg}
-	s.peers = &http.Transport{
+	s.peers = &peerauth.Transport{Prover: cfg.Prover, Next: &http.Transport{
 		DialContext: s.dial, MaxIdleConnsPerHost: maxIdle, IdleConnTimeout: idleTimeout, DisableCompression: true,
 		ExpectContinueTimeout: 2 * stallLimit, // the watchdog comes first
-	}
+	}}
 	s.verifications, s.fetches = newFlights(maxVerifications), newFlights(maxFetches)
 	s.holds.byKey = map[holdKey]*hold{}
 	s.links = s.newLinks()
@@ -139,23 +138,6 @@ func (s *Service) Close() {
 // IsIdle is that of Config. s may be nil.
 func (s *Service) IsIdle(p *wire.PersistentInstance) bool {
 	return s != nil && s.cfg.IsIdle != nil && s.cfg.IsIdle(p)
-}
-
-// Passwords returns what an agent must prove to read or write a bucket's files: that it can open
-// the bucket's database. An API token or the deployment's password would admit programs too.
-func (s *Service) Passwords(id wire.FrameDBID) peerauth.Passwords {
-	return func() []string {
-		secret, found := s.cfg.View().Secret(id)
-		if !found {
-			return nil
-		}
-
-		passwords := []string{cmp.Or(secret.Password, s.cfg.Password)}
-		if secret.Changing {
-			passwords = append(passwords, cmp.Or(secret.Former, s.cfg.Password))
-		}
-		return passwords
-	}
 }
 
 // Catalog calls f while the database of a bucket is open.

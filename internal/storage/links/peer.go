@@ -42,7 +42,7 @@ func (l *link) ask(ctx context.Context, method, route string, query url.Values) 
 	}
 
 	query.Set("link", strconv.FormatUint(l.ModifyIndex, 10))
-	res, err := l.service.cfg.Send(ctx, l.scanner, l.bucket, method, "/v1/framedbs/"+string(l.bucket)+"/"+route+"?"+query.Encode())
+	res, err := l.service.cfg.Send(ctx, l.scanner, method, "/v1/framedbs/"+string(l.bucket)+"/"+route+"?"+query.Encode())
 	if ctx.Err() != nil && err != nil {
 		return nil, ctx.Err()
 	} else if err != nil {

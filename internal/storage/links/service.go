@@ -34,7 +34,7 @@ type Config struct {
 	Origins  *Origins
 	Catalogs bodies.Catalogs
 	// Send sends a request to another agent, with the proof that this one may open the bucket.
-	Send func(ctx context.Context, node wire.NodeName, bucket wire.FrameDBID, method, uri string) (*http.Response, error)
+	Send func(ctx context.Context, node wire.NodeName, method, uri string) (*http.Response, error)
 	// Cached returns a verified copy of a file whose bytes are not on this node, or nil. changed is that of
 	// bodies.LinkedFile. Cached may be nil.
 	Cached func(ctx context.Context, bucket wire.FrameDBID, info objects.Info, changed int64) *os.File

@@ -142,15 +142,15 @@ func testOnlyAgentsReachTheBucket(t *testing.T, home *agenttest.Agent) {
 
 	file := buckettest.Bodies(t, filepath.Join(home.Dir, "bodies"))[0]
 	identity := home.Storage("corpus")["bodies"].(map[string]any)["identity"]
-	program := http.Client{Transport: &peerauth.Transport{
-		Passwords: func() []string { return []string{home.Password()} }, Next: &http.Transport{DisableKeepAlives: true},
-	}}
+	guess, err := peerauth.ParseSecret(home.Password())
+	agenttest.Must(t, err)
+	program := http.Client{Transport: &peerauth.Transport{Prover: peerauth.NewProver(guess), Next: &http.Transport{DisableKeepAlives: true}}}
 
 	res, err := program.Get(fmt.Sprintf("http://%s/v1/framedbs/corpus/bodies/%s?identity=%s&size=%d", home.Addr(), filepath.Base(file), identity, noiseSize))
 	agenttest.Must(t, err)
 	res.Body.Close()
-	if res.StatusCode != http.StatusForbidden {
-		t.Errorf("the deployment's password for a file: got %s, want 403", res.Status)
+	if res.StatusCode != http.StatusUnauthorized {
+		t.Errorf("the deployment's password for a file: got %s, want 401", res.Status)
 	}
 }
 

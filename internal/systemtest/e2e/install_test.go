@@ -9,7 +9,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/base64"
 	"encoding/json"
 	"encoding/pem"
 	"errors"
@@ -286,7 +285,7 @@ func rollingUpdate(t *testing.T) {
 	}
 }
 
-// production enables TLS, encrypted gossip and tokens in a running deployment, in the
+// production enables TLS and a file of tokens in a running deployment, in the
 // steps of docs/kubernetes.md.
 func production(t *testing.T) {
 	t.Helper()
@@ -295,14 +294,11 @@ func production(t *testing.T) {
 	token := rand.Text()
 	for secret, args := range map[string][]string{
 		"framedb-tls":    {"--from-file=" + dir + "/tls.crt", "--from-file=" + dir + "/tls.key", "--from-file=" + dir + "/ca.crt"},
-		"framedb-gossip": {"--from-literal=keys=" + base64.StdEncoding.EncodeToString(make([]byte, 32))},
 		"framedb-tokens": {"--from-literal=tokens=e2e reader " + token},
 	} {
 		must(t, append([]string{"-n", namespace, "create", "secret", "generic", secret}, args...)...)
 	}
-	for _, step := range []string{"accepted", "sent"} {
-		inProduction(t, byTLS, "overlays/production", "FRAMEDB_TLS_OPTIONAL=true", "FRAMEDB_GOSSIP_ENCRYPTION="+step)
-	}
+	inProduction(t, byTLS, "overlays/production", "FRAMEDB_TLS_OPTIONAL=true")
 	if _, err := status(nodeIPs()[0]); err != nil {
 		t.Errorf("while TLS is optional an agent does not answer without: %v", err)
 	}

@@ -3,15 +3,15 @@ package localsources
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
@@ -34,8 +34,8 @@ func TestTokensDoNotBreakOrdinaryOperation(t *testing.T) {
 	_, err := other.db.Client().SyncCluster(patient(t), "home")
 	must(t, err)
 	found, err := other.db.Client().Findings(patient(t))
-	if must(t, err); !strings.Contains(fmt.Sprint(found), "have different API tokens") {
-		t.Errorf("findings: %+v", found)
+	if must(t, err); slices.ContainsFunc(found, func(f wire.Finding) bool { return f.Check == findings.Members }) {
+		t.Errorf("got the findings %+v, want the other agent reached", found)
 	}
 
 	api, err := client.New(client.Config{Addrs: []string{home.SocketAddr()}, RetryFor: time.Second}) // it discovers the other agent

@@ -11,8 +11,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
-// The faults are on n2 and n3, and n1 is asked. The only token is a reader's, so the
-// agents have to use that one among themselves.
+// The faults are on n2 and n3, and n1 is asked. The only token is a reader's.
 func TestStatusAndDoctorSeeAllNodes(t *testing.T) {
 	t.Parallel()
 	s := agenttest.NewDeployment(t, 3)

@@ -32,6 +32,7 @@ func TestDuplicateNodeNameIsRejected(t *testing.T) {
 	t.Parallel()
 	first, second := agenttest.New(t), agenttest.New(t)
 	first.StartReady("--node-name", "worker")
+	second.Env = []string{"FRAMEDB_SECRET_FILE=" + first.SecretFile()}
 	agenttest.Must(t, second.Start("--node-name", "worker", "--join", first.Gossip()))
 	polltest.Eventually(t, func() error { // /readyz is the only request that the first one gets before that
 		if status, _ := first.Call(http.MethodGet, "/readyz", ""); status == http.StatusOK {

@@ -1,30 +1,25 @@
 package nodes
 
 import (
-	"encoding/base64"
 	"strings"
 	"testing"
 
 	"github.com/framedb/framedb/internal/testkit/agenttest"
-	"github.com/framedb/framedb/internal/testkit/certstest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 func TestWaitingAgentReportsReason(t *testing.T) {
 	t.Parallel()
-	key := func(letter string) []string {
-		return []string{"FRAMEDB_GOSSIP_KEY_FILE=" + agenttest.File(t, base64.StdEncoding.EncodeToString([]byte(strings.Repeat(letter, 32))))}
+	secret := func(letter string) []string {
+		return []string{"FRAMEDB_SECRET_FILE=" + agenttest.File(t, strings.Repeat(letter, 32))}
 	}
-	ownAuthority := func() []string { return agenttest.TLSEnv(certstest.New(t).Agent(t.TempDir())) }
 	for _, c := range []struct {
 		name string
 		env  [2][]string
 		want [2]string
 	}{
 		{"too few", [2][]string{}, [2]string{"expect is 3, but it sees only itself and n2", "itself and n1"}},
-		{"gossip keys", [2][]string{key("a"), key("b")}, [2]string{"the other agent has another gossip key", "gossip_key_file"}},
-		{"authorities", [2][]string{ownAuthority(), ownAuthority()}, [2]string{"another authority", "tls_ca_file"}},
-		{"TLS on one side", [2][]string{ownAuthority(), nil}, [2]string{"only one side uses TLS", "it requires TLS"}},
+		{"secrets", [2][]string{secret("a"), secret("b")}, [2]string{"because the other agent has another secret", "the same secret_file"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -41,7 +36,7 @@ func TestWaitingAgentReportsReason(t *testing.T) {
 	}
 	t.Run("no join", func(t *testing.T) {
 		t.Parallel()
-		p := agenttest.New(t)
+		p := agenttest.New(t, secret("a")...)
 		agenttest.Must(t, p.Start("--expect", "3"))
 		waitForFinding(p, p.SocketAddr(), "join is not set")
 	})

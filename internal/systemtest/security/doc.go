@@ -1,2 +1,2 @@
-// Package security tests tokens, passwords, TLS, gossip keys and the audit log against agent processes.
+// Package security tests tokens, passwords, TLS, the agents' secret and the audit log against agent processes.
 package security

@@ -131,42 +131,6 @@ func (s tlsDeployment) checkRefuses(ca string) {
 	if err := c.Ping(s.T.Context()); err == nil || !strings.Contains(err.Error(), "certificate") {
 		s.T.Errorf("a client that trusts another authority: %v", err)
 	}
-	raft := s.Agents[0].Raft()
-	for name, n := range map[string]certs.Network{
-		"one that trusts another authority": {Certs: s.trust(stranger.File(s.T.TempDir()))},
-		"one without a certificate":         {Certs: s.trust(ca)},
-		"one without TLS":                   {},
-	} {
-		if reported := s.sendPreface(&n, raft); reported != "" {
-			s.T.Errorf("Raft's port answers %s: %q", name, reported)
-		}
-	}
-}
-
-func (s tlsDeployment) trust(ca string) *certs.Certs {
-	s.T.Helper()
-	c, err := certs.Open(certs.Files{CA: ca}, slog.New(slog.DiscardHandler))
-	if err != nil {
-		s.T.Fatal(err)
-	}
-	return c
-}
-
-// sendPreface sends an agent's preface to the Raft port and returns the response.
-func (s tlsDeployment) sendPreface(n *certs.Network, raft string) string {
-	s.T.Helper()
-	conn, err := n.Dial(s.T.Context(), raft)
-	if err != nil {
-		return ""
-	}
-	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(time.Minute))
-	if _, err := conn.Write([]byte("FDB\x01C\x07framedb\x01x\x00\x00")); err != nil {
-		return ""
-	}
-	reported := make([]byte, 1)
-	read, _ := conn.Read(reported)
-	return fmt.Sprintf("%x", reported[:read])
 }
 
 func TestTLSCertificateOfAnotherAuthorityIsRefused(t *testing.T) {

@@ -48,6 +48,8 @@ type Agent struct {
 	Attr   syscall.SysProcAttr
 	// AsPackaged starts it with the package's addresses, and not as a dev agent. It needs a server of a [Lab].
 	AsPackaged bool
+	// WithoutSecret keeps Start from giving it the secret of its deployment.
+	WithoutSecret bool
 
 	deployment *Deployment
 	cmd        *exec.Cmd   // nil while it does not run
@@ -58,7 +60,7 @@ type Agent struct {
 // The test fails if the agent has panicked or raced.
 func New(t testing.TB, env ...string) *Agent {
 	t.Helper()
-	d := &Deployment{T: t, founders: 1}
+	d := &Deployment{T: t, founders: 1, isSingle: true}
 	return d.add("", env)
 }
 
@@ -130,6 +132,10 @@ func (a *Agent) Running() bool { return a.cmd != nil }
 // Start starts the agent, with further flags. It does not wait, because an agent may need others
 // to become ready.
 func (a *Agent) Start(flags ...string) error {
+	if err := a.copySecret(); err != nil {
+		return err
+	}
+
 	command := []string{a.Binary, "agent", "--dev", "--data-dir", a.Dir, "--listen", a.Addr(), "--advertise", a.Host}
 	if a.AsPackaged {
 		command = []string{a.Binary, "agent", "--data-dir", a.Dir, "--listen", "127.0.0.1:5000"}

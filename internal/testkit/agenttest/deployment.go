@@ -24,7 +24,8 @@ type Deployment struct {
 	// Env has FRAMEDB_ variables for all agents. It applies from their next Start.
 	Env []string
 
-	founders int // they wait for each other, and bootstrap Raft
+	founders int  // they wait for each other, and bootstrap Raft
+	isSingle bool // it comes from New, so its first agent generates the secret
 }
 
 // NewDeployment prepares the agents n1, n2 and so on, without starting them.

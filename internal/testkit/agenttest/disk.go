@@ -15,7 +15,9 @@ import (
 // Only the agent and its servers see that mount, and it vanishes with them. So the test cannot
 // reach their unix sockets.
 func (a *Agent) LimitDisk(size string) {
-	const script = `mount --make-rprivate / && mount -t tmpfs -o "size=$1" tmpfs "$2" && shift 2 && exec "$@"`
+	// The working directory stays below the mount, so the secret can be copied from there.
+	const script = `mount --make-rprivate / && (cd "$2" && mount -t tmpfs -o "size=$1" tmpfs "$2" && { [ ! -e secret ] || cp secret "$2"; }) &&
+		shift 2 && exec "$@"`
 	a.Prefix = []string{"sh", "-c", script, "sh", size, a.Dir}
 	a.Attr = syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNS}
 

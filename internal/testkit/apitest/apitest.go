@@ -130,7 +130,7 @@ func start(t testing.TB, stores *buckets.Stores, s3Origins []s3client.Target, ha
 	}
 	var objects *pool.Pool
 	a.Buckets = buckets.New(buckets.Config{
-		Cache: cache, Node: "n1", Dir: t.TempDir(), View: a.store.View, Password: redistest.Password, Stores: stores, Origins: origins,
+		Cache: cache, Node: "n1", Dir: t.TempDir(), View: a.store.View, Stores: stores, Origins: origins,
 		Catalogs: func(ctx context.Context, id wire.FrameDBID, f func(bodies.Catalog) error) error {
 			return objects.WithCatalog(ctx, id, f)
 		},

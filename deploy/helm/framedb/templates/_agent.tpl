@@ -41,7 +41,7 @@
 
 {{/* Refuses a mount without its volume. It may name one of the chart's own. */}}
 {{- define "framedb.checkMounts" }}
-{{- $names := list "data" "sockets" "config" "tls" "redis-tls" "gossip" "tokens" }}
+{{- $names := list "data" "sockets" "config" "tls" "redis-tls" "tokens" }}
 {{- range .Values.origins }}
 {{- $names = append $names (printf "origin-%s" .name) }}
 {{- end }}

@@ -62,9 +62,6 @@
 {{- $_ := set $env "FRAMEDB_REDIS_TLS_CERT_FILE" "/etc/framedb/redis-tls/tls.crt" }}
 {{- $_ := set $env "FRAMEDB_REDIS_TLS_KEY_FILE" "/etc/framedb/redis-tls/tls.key" }}
 {{- end }}
-{{- if .Values.gossipSecret }}
-{{- $_ := set $env "FRAMEDB_GOSSIP_KEY_FILE" "/etc/framedb/gossip/keys" }}
-{{- end }}
 {{- if .Values.tokensSecret }}
 {{- $_ := set $env "FRAMEDB_API_TOKENS_FILE" "/etc/framedb/tokens/tokens" }}
 {{- end }}

@@ -1,7 +1,7 @@
 {{- if include "framedb.enabled" . }}
 {{- include "framedb.checkSizes" . }}
 {{- include "framedb.checkMounts" . }}
-{{- $secrets := dict "tls" .Values.tlsSecret "gossip" .Values.gossipSecret "tokens" .Values.tokensSecret "redis-tls" .Values.redisTLSSecret }}
+{{- $secrets := dict "tls" .Values.tlsSecret "tokens" .Values.tokensSecret "redis-tls" .Values.redisTLSSecret }}
 {{- /* helm upgrade --reuse-values lacks the values that are newer than the installed chart. */}}
 {{- $dataHostPath := .Values.dataHostPath | default "/var/lib/framedb" | clean }}
 {{- $hasOwnDisk := ne $dataHostPath "/var/lib/framedb" }}
@@ -165,11 +165,6 @@ spec:
         secret:
           secretName: {{ quote $secret }}
           defaultMode: 0400
-          {{- if eq $name "gossip" }}
-          items:
-          - key: keys
-            path: keys
-          {{- end }}
       {{- end }}
       {{- end }}
 {{- end }}

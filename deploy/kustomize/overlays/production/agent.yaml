@@ -12,8 +12,6 @@ spec:
         env:
         - name: FRAMEDB_S3_LISTEN # kustomization.yaml appends it
           $patch: delete
-        - name: FRAMEDB_GOSSIP_KEY_FILE
-          value: /etc/framedb/gossip/keys
         - name: FRAMEDB_TLS_CERT_FILE
           value: /etc/framedb/tls/tls.crt
         - name: FRAMEDB_TLS_KEY_FILE
@@ -42,20 +40,10 @@ spec:
           limits:
             memory: 3Gi
         volumeMounts:
-        - name: gossip
-          mountPath: /etc/framedb/gossip
-          readOnly: true
         - name: tls
           mountPath: /etc/framedb/tls
           readOnly: true
       volumes:
-      - name: gossip
-        secret:
-          secretName: framedb-gossip
-          defaultMode: 0400
-          items:
-          - key: keys
-            path: keys
       - name: tls
         secret:
           secretName: framedb-tls

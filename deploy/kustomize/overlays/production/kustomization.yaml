@@ -1,5 +1,4 @@
-# Three nodes or more, the REST API and Raft by TLS, gossip encrypted. The Secrets framedb-tls and framedb-gossip are made by
-# hand, before or after: docs/kubernetes.md.
+# Three nodes or more, and the REST API by TLS. The Secret framedb-tls is made by hand, before or after: docs/kubernetes.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

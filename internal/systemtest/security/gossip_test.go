@@ -1,34 +1,16 @@
 package security
 
 import (
-	"encoding/base64"
 	"fmt"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/framedb/framedb/cluster"
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
-
-// encrypted returns a function that builds an agent's environment for a gossip encryption
-// mode.
-func encrypted(t *testing.T) func(cluster.Encryption) []string {
-	t.Helper()
-	file := filepath.Join(t.TempDir(), "keys")
-	key := base64.StdEncoding.EncodeToString([]byte(strings.Repeat("k", 32)))
-	if err := os.WriteFile(file, []byte(key+"\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return func(step cluster.Encryption) []string {
-		return []string{"FRAMEDB_GOSSIP_KEY_FILE=" + file, "FRAMEDB_GOSSIP_ENCRYPTION=" + string(step)}
-	}
-}
 
 // storeFrames writes n keys to cluster c. It returns the cluster's owner and a function that
 // counts the remaining keys.
@@ -65,35 +47,20 @@ func awaitStatusText(a *agenttest.Deployment, i int, desc string) {
 	})
 }
 
-// TestGossipEncryptionIsSwitchedOn enables encryption step by step, one agent at a time.
-// It then skips a step, which splits gossip. The isolated agent keeps its cluster and
-// frames because Raft still reaches it.
-func TestGossipEncryptionIsSwitchedOn(t *testing.T) {
+// The isolated agent keeps its cluster and frames, because Raft still reaches it.
+func TestAgentThatGossipMissesKeepsItsCluster(t *testing.T) {
 	t.Parallel()
-	s, step := agenttest.NewDeployment(t, 3), encrypted(t)
+	s := agenttest.NewDeployment(t, 3)
 	s.StartReady()
 	owner, left := storeFrames(s, 20)
-	restart := func(i int, env ...string) {
-		s.Agents[i].MustStop()
-		s.Agents[i].Env = env
-		s.Agents[i].StartReady()
-	}
-	for _, to := range []cluster.Encryption{cluster.EncryptionAccepted, cluster.EncryptionSent, cluster.EncryptionRequired} {
-		for i := range s.Agents {
-			restart(i, step(to)...)
-			for _, p := range s.Agents {
-				polltest.Eventually(t, func() error {
-					if !strings.Contains(p.Metrics(), "\nframedb_gossip_members_alive 3\n") {
-						return fmt.Errorf("at step %s the agent in %s misses another", to, p.Dir)
-					}
-					return nil
-				})
-			}
-		}
-	}
+
+	// Nobody knows its new port, and it knows none of theirs.
+	isolated := s.Agents[owner]
+	isolated.MustStop()
+	isolated.Env = []string{"FRAMEDB_GOSSIP_BIND=" + isolated.Host + ":5012", "FRAMEDB_JOIN=" + isolated.Host + ":5012"}
+	isolated.StartReady()
 
 	leader := (owner + 1) % 3
-	restart(owner)
 	polltest.Eventually(t, func() error {
 		s.Agents[leader].Call(http.MethodPost, "/v1/raft/transfer", fmt.Sprintf(`{"to": "n%d"}`, leader+1))
 		if _, raft := s.Agents[leader].Call(http.MethodGet, "/v1/raft", ""); raft["leader"] != fmt.Sprint("n", leader+1) {
