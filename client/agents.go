@@ -18,6 +18,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/personal"
+	"github.com/framedb/framedb/internal/text/agentaddr"
 )
 
 const (
@@ -80,12 +81,18 @@ func newAgents(cfg Config) (a *agents, err error) {
 		}
 		a.ownHTTP, a.http = true, &http.Client{Transport: transport}
 	}
-	if a.token, err = token.Open(cmp.Or(cfg.TokenFile, os.Getenv(EnvTokenFile))); err != nil {
+	addrs, inAddress, err := agentaddr.Split(cfg.addresses())
+	if err != nil {
+		return nil, err
+	}
+	if inAddress != "" {
+		a.token = token.Fixed(inAddress)
+	} else if a.token, err = token.Open(cmp.Or(cfg.TokenFile, os.Getenv(EnvTokenFile))); err != nil {
 		return nil, wire.InField(EnvTokenFile, err)
 	}
 	a.http = a.token.Client(a.http)
-	for _, addr := range cfg.addresses() {
-		c, err := a.parse(strings.TrimSpace(addr))
+	for _, addr := range addrs {
+		c, err := a.parse(addr)
 		if err != nil {
 			return nil, err
 		}

@@ -36,6 +36,7 @@ type Config struct {
 	// Addrs lists agents as http://host:port or unix:///path. One reachable agent is enough:
 	// the client discovers the others and fails over to them, using TLS if the first one did.
 	// It prefers a local agent and its unix socket. [PersonalAddr] names the user's own agent.
+	// An address of the form http://NAME:TOKEN@host:port gives the token, and replaces TokenFile.
 	//
 	// The default is $FRAMEDB_ADDR. Without that, the client tries $FRAMEDB_SOCKET,
 	// /run/framedb/agent.sock, /var/lib/framedb/agent.sock and http://127.0.0.1:5000.
@@ -48,8 +49,8 @@ type Config struct {
 	// that do not start with http://. Certificates must have the name framedb-agent, whatever
 	// the address. A replaced file takes effect within seconds.
 	CAFile string
-	// TokenFile is a file that contains only the API token, for agents that require one
-	// (api_tokens_file). The default is $FRAMEDB_TOKEN_FILE. The file is read again when an
+	// TokenFile is a file that contains only the API token, as `framedb token create`
+	// prints it. The default is $FRAMEDB_TOKEN_FILE. The file is read again when an
 	// agent rejects the token. A missing or unknown token causes ErrUnauthorized, and an
 	// insufficient role ErrForbidden; neither is retried at another agent. A client with a
 	// token does not follow redirects.

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -45,7 +46,7 @@ func (c *Client) firstNode(ctx context.Context, addresses []*agent) (_ wire.Node
 		if err == nil {
 			return status.Node, nil
 		}
-		if first == nil {
+		if first == nil || errors.Is(err, wire.ErrUnauthorized) { // that agent runs, unlike those at other default addresses
 			first = err
 		}
 	}

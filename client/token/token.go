@@ -35,6 +35,9 @@ func Open(path string) (*File, error) {
 	return &File{path: path, token: token}, nil
 }
 
+// Fixed returns a File for a token that an address has given. It has no file to reread.
+func Fixed(token string) *File { return &File{token: token} }
+
 func read(path string) (string, error) {
 	text, err := textfile.Read(path)
 	if err != nil {

@@ -31,7 +31,7 @@ var anywhere = []string{"internal/text/glob", "internal/retry", "internal/text/s
 // carried lists the internal packages that are compiled into users' programs, where their older
 // versions stay in use.
 var carried = []string{
-	"internal/text/glob",
+	"internal/text/agentaddr", "internal/text/glob",
 	"internal/storage/bodies", "internal/storage/groupcommit", "internal/storage/leanread", "internal/storage/listing", "internal/storage/localfile",
 	"internal/storage/pool", "internal/storage/prefetch", "internal/storage/sqlconn", "internal/storage/sqlstore",
 	"internal/storage/caller", "internal/storage/lag", "internal/storage/unreadable", "internal/storage/objectstream", "internal/storage/tikv",

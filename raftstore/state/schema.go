@@ -26,6 +26,7 @@ const (
 
 	tableRecordedStages = "recorded_stages"
 	tableCopies         = "copies"
+	tableTokens         = "tokens"
 )
 
 // Indexes. The primary key is appended where needed to make each index unique, so that all
@@ -116,6 +117,8 @@ func schema() *memdb.DBSchema {
 			index(byTag, singleIndex[load](loadTagKey))),
 		tableCopies: table(tableCopies,
 			index(byID, singleIndex[Copies](func(c *Copies) []byte { return key(string(c.ID)) }))),
+		tableTokens: table(tableTokens,
+			index(byID, singleIndex[wire.TokenWithValue](func(t *wire.TokenWithValue) []byte { return key(string(t.Name)) }))),
 		tableSecrets: table(tableSecrets,
 			index(byID, singleIndex[Secret](func(s *Secret) []byte { return key(string(s.ID)) }))),
 		tableCameras: table(tableCameras,

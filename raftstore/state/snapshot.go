@@ -39,7 +39,7 @@ type snapshotLine struct {
 var snapshotTables = []string{
 	string(wire.TableNodes), string(wire.TableClusters), string(wire.TableInstances),
 	string(wire.TablePersistent), string(wire.TableMappings), string(wire.TableIngestions),
-	tableSecrets, tableCameras, tableLeftovers, tableGroups, tableHandovers, tableFeatures, tableRecordedStages, tableCopies, tableRequests,
+	tableSecrets, tableCameras, tableLeftovers, tableGroups, tableHandovers, tableFeatures, tableRecordedStages, tableCopies, tableTokens, tableRequests,
 }
 
 // Snapshot captures the current state. Writing the snapshot does not block Apply.
@@ -302,6 +302,7 @@ var rowReaders = map[string]func(json.RawMessage) (any, error){
 	string(wire.TableMappings):   readRow[wire.Mapping],
 	string(wire.TableIngestions): readRow[wire.Ingestion],
 	tableCopies:                  readRow[Copies],
+	tableTokens:                  readRow[wire.TokenWithValue],
 	tableSecrets:                 readRow[Secret],
 	tableCameras:                 readRow[camera],
 	tableLeftovers:               readRow[Leftover],

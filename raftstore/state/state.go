@@ -220,6 +220,10 @@ var readers = map[CommandType]func(json.RawMessage) (applier, error){
 	MoveBucket{}.Type(): read[MoveBucket],
 	SetCopies{}.Type():  read[SetCopies],
 	ReportCopy{}.Type(): read[ReportCopy],
+
+	// Data format 14:
+	CreateToken{}.Type(): read[CreateToken],
+	RemoveToken{}.Type(): read[RemoveToken],
 }
 
 func read[C applier](body json.RawMessage) (applier, error) {

@@ -83,6 +83,30 @@ def test_client_connects_with_tls_and_tokens(
         framedb.connect()
 
 
+def test_address_gives_the_token_and_never_shows_it(secured_agent: tuple[Agent, Path], tmp_path: Path) -> None:
+    agent, files = secured_agent
+    (tmp_path / "token").write_text("the-token-that-is-replaced")
+    options = {"ca_file": str(files / "ca"), "token_file": str(tmp_path / "token"), "retry_for": 0}
+
+    with framedb.connect(f"r:{READER}@{agent.tcp}", **options) as db:
+        assert db._client.request("GET", "/v1/session").json()["name"] == "r"
+        assert READER not in repr(db) + repr(db._client.settings)
+
+    for addr in ("r:se/cr+et==@{}", "ftp://r:se/cr+et==@{}", "se/cr+et==@{}", "r:se/cr+et==@127.0.0.1:1"):
+        with pytest.raises(framedb.Error) as refusal, framedb.connect(addr.format(agent.tcp), **options) as db:
+            db.clusters()
+        assert "cr+et" not in str(refusal.value)
+
+
+def test_warm_without_a_token_names_the_command(secured_agent: tuple[Agent, Path]) -> None:
+    agent, files = secured_agent
+
+    # Like the default addresses, these begin with a socket that does not exist.
+    with framedb.connect(["unix:///nowhere/agent.sock", agent.tcp], ca_file=str(files / "ca"), retry_for=0) as db:
+        with pytest.raises(framedb.PermissionDeniedError, match="framedb token create"):
+            db.objects("corpus").warm()
+
+
 def test_client_without_token_waits_for_its_own_agent(secured_agent: tuple[Agent, Path]) -> None:
     other, files = secured_agent
     own = Agent().start()

@@ -673,6 +673,7 @@ def connect(
     /var/lib/framedb/agent.sock and http://127.0.0.1:5000. "personal" is your own agent, which is started for you.
 
     `ca_file` (FRAMEDB_CACERT) holds the agents' CA, and `token_file` (FRAMEDB_TOKEN_FILE) an API token.
+    An address of the form http://NAME:TOKEN@host:port gives the token too, and replaces `token_file`.
     `password` is the Redis password; by default it comes from FRAMEDB_PASSWORD_FILE or from the agent.
 
     `timeout` limits one attempt, and `retry_for` the retries after the first failure. Both are in seconds.

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 _REMEDIES = {
-    "unauthorized": "name a file with an API token in FRAMEDB_TOKEN_FILE",
+    "unauthorized": "in Python, give the token's file in FRAMEDB_TOKEN_FILE or as token_file",
     "forbidden": "use a token with a higher role, or run as the agent's user on its node",
     "method_not_allowed": "the agent may be older than this package: upgrade it",
     "no_leader": "look at `framedb status`: a majority of the voters must be up",

@@ -16,7 +16,6 @@ from .._errors import Error, NotFoundError, invalid
 from .._transport.client import Client, path
 from .._transport.http import DESCRIPTOR_HEADER, Agent, Response, read_body
 from .._transport.replicas import confirmed, replicated
-from .._transport.settings import read_token
 from .._values import header_text
 from . import connection as local_connection
 from .folder import Folder
@@ -535,11 +534,12 @@ class Objects:
         if "s3_url" not in session:
             raise invalid("s3_listen", f"the agent {session['node']} has no S3 endpoint: start it with --s3-listen")
         if session["tokens"] and "name" not in session:
-            raise invalid("token_file", "S3 needs a token, also on this node: give token_file or FRAMEDB_TOKEN_FILE")
+            remedy = "make one with `framedb token create`, and give token_file or FRAMEDB_TOKEN_FILE"
+            raise invalid("token_file", f"S3 needs a token, also on this node: {remedy}")
         return {
             "endpoint_url": session["s3_url"],
             "key": session.get("name", "any"),
-            "secret": read_token(settings.token_file) or "any",
+            "secret": settings.token() or "any",
             "client_kwargs": {"region_name": "us-east-1", "verify": settings.ca_file or None},
             "config_kwargs": {"signature_version": "s3v4", "s3": {"addressing_style": "path"}},
         }

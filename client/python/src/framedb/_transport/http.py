@@ -18,7 +18,7 @@ from .._errors import ConflictError, Error, UnavailableError, error_from_json
 from .dead_peer import keep_alive
 from .localpool import Pool
 from .patience import patient_response
-from .settings import Address, Settings, dial_unix, read_token
+from .settings import Address, Settings, dial_unix
 
 Body: TypeAlias = "bytes | bytearray | memoryview | Iterable[bytes | memoryview] | None"
 
@@ -148,7 +148,7 @@ class Agent:
         self.staleness = 0.0  # seconds without word from the leader, as of the latest read
         self.index = 0  # Raft index of the latest read
         self._settings = settings
-        self.token = read_token(settings.token_file)
+        self.token = settings.token()
         self._lock = threading.Lock()
         self.local = Pool(settings.timeout)  # only a unix socket has local connections
         self._idle: list[_Connection] = []
@@ -310,7 +310,7 @@ class Agent:
     def has_new_token(self) -> bool:
         """Read the token's file again, and report whether it holds another one."""
         try:
-            token = read_token(self._settings.token_file)
+            token = self._settings.token()
         except Error:
             return False
         changed, self.token = token != self.token, token

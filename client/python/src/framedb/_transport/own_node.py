@@ -38,7 +38,9 @@ def _first_node(agents: list[Agent], timeout: float) -> str:
             return str(agent.request("GET", "/v1/status?brief=true", timeout=timeout).json()["node"])
         except Error as e:
             errors.append(e)
-    raise errors[0]
+
+    # An agent that asks for a token runs, unlike those at the other default addresses.
+    raise next((e for e in errors if e.code == "unauthorized"), errors[0])
 
 
 def _is_on_this_machine(address: Address) -> bool:

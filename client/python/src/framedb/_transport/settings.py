@@ -5,16 +5,18 @@ from __future__ import annotations
 import codecs
 import contextlib
 import os
+import re
 import socket
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
-from urllib.parse import urlsplit
+from dataclasses import dataclass, field, replace
+from urllib.parse import unquote, urlsplit
 
 from .._errors import invalid
 from . import personal, temporary
 
 _SOCKETS = ("/run/framedb/agent.sock", "/var/lib/framedb/agent.sock")
 _TCP = "127.0.0.1:5000"
+_WITH_USER = re.compile(r"([A-Za-z]+://)?(.*)@([^@]*)", re.DOTALL)  # urlsplit would stop at a slash in a token
 _SEND_BUFFER = 208 << 10  # bytes; Linux doubles it, which halves the wake-ups for a large frame
 
 
@@ -82,6 +84,12 @@ class Settings:
     """How many of the last addresses nobody has named."""
     caller: str = ""
     """Tells the personal agent with whose AWS credentials it reads for this client."""
+    address_token: str = field(default="", repr=False)
+    """The token of an address of the form NAME:TOKEN@host."""
+
+    def token(self) -> str:
+        """Return the API token, or nothing. It reads the token's file again."""
+        return self.address_token or read_token(self.token_file)
 
     def for_directories(self) -> Settings:
         """Return the settings for a job on a directory. Another user may answer at a default address."""
@@ -97,7 +105,9 @@ class Settings:
     def _with_personal(self, password: str, is_temporary: bool = False) -> Settings:
         """Start the personal agent. The secrets that the environment names are those of another deployment."""
         address = Address.of_own_agent(is_temporary)
-        return replace(self, addresses=(address,), defaults=0, ca_file="", token_file="", password=password)
+        return replace(
+            self, addresses=(address,), defaults=0, ca_file="", token_file="", address_token="", password=password
+        )
 
     @property
     def addr_flag(self) -> str:
@@ -126,6 +136,7 @@ class Settings:
         texts = [addr] if isinstance(addr, str) else list(addr or ())
         if not texts and env.get("FRAMEDB_ADDR"):
             texts = env["FRAMEDB_ADDR"].split(",")
+        texts, address_token = _split_token(texts)
         defaults = []
         if not texts:
             has_sockets = hasattr(socket, "AF_UNIX")
@@ -147,8 +158,26 @@ class Settings:
             timeout=timeout,
             retry_for=retry_for,
             defaults=len(defaults),
+            address_token=address_token,
         )
         return settings._with_personal(password or "") if is_personal else settings
+
+
+def _split_token(texts: Sequence[str]) -> tuple[list[str], str]:
+    """Return addresses without their NAME:TOKEN@, and their token or nothing. No error quotes a token."""
+    plain: list[str] = []
+    tokens: set[str] = set()
+    for text in (t.strip() for t in texts):
+        parts = None if text.startswith("unix:///") else _WITH_USER.fullmatch(text)
+        plain.append((parts[1] or "") + parts[3] if parts else text)
+        if parts:
+            tokens.add(unquote(parts[2].partition(":")[2]))
+
+    if not all(re.fullmatch("[!-~]+", token) for token in tokens):
+        raise invalid("addr", "an address has no valid token before its @: give http://NAME:TOKEN@host:port")
+    if len(tokens) > 1:
+        raise invalid("addr", "the addresses have different tokens: give one, which all agents of a deployment accept")
+    return plain, "".join(tokens)
 
 
 def is_local_socket(path: str) -> bool:
