@@ -74,7 +74,7 @@ type agent struct {
 	certs       *certs.Certs         // nil without TLS
 	authority   *redisdial.Authority // nil without TLS
 	redisTLS    *deploy.TLS          // nil without TLS
-	tokens      *httpapi.Tokens      // nil without authentication
+	tokens      *httpapi.Tokens
 	listeners   []net.Listener
 	s3          net.Listener // nil without s3_listen
 	store       *raftstore.Store

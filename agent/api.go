@@ -19,7 +19,6 @@ func serve(ctx context.Context, a *agent) error {
 	parts := agentparts.API{Buckets: a.buckets, GiveUpNode: a.actors.GiveUpNodeAfter, CheckPodDatabase: a.inPod.checker()}
 	parts.CopyNodes = a.copyNodes
 	parts.Prover = a.prover
-	parts.S3CreateBuckets = a.cfg.S3CreateBuckets
 	parts.JobWarning = config.TemporaryWarning(&a.cfg)
 	parts.ThumbnailTimeout = agentparts.ThumbnailTimeoutOf(ctx)
 	if a.cfg.Personal {

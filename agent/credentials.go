@@ -32,7 +32,7 @@ func openCerts(_ context.Context, a *agent) error {
 
 func openTokens(_ context.Context, a *agent) error {
 	var err error
-	if a.tokens, err = httpapi.OpenNarrowTokens(a.cfg.APITokensFile, a.cfg.NarrowTokensFile, a.log); a.tokens == nil {
+	if a.tokens, err = httpapi.OpenAccess(config.AccessOf(&a.cfg), a.log); err != nil {
 		return err
 	}
 	a.runLoop("API tokens", a.tokens.Follow)
@@ -83,7 +83,7 @@ func (a *agent) tlsState(name wire.ClusterName) wire.TLSState {
 }
 
 func (a *agent) security() health.SecurityCheck {
-	return health.SecurityCheck{Node: a.node, Config: &a.cfg, Password: a.password, HasTokens: a.tokens != nil}
+	return health.SecurityCheck{Node: a.node, Config: &a.cfg, Password: a.password}
 }
 
 func logUnsafeSettings(_ context.Context, a *agent) error {

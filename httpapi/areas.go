@@ -29,6 +29,7 @@ import (
 	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/fleet/placement"
 	"github.com/framedb/framedb/internal/frames/clusterpool"
+	"github.com/framedb/framedb/internal/peers/catchup"
 	"github.com/framedb/framedb/internal/peers/peerauth"
 	"github.com/framedb/framedb/internal/personal"
 	"github.com/framedb/framedb/internal/video/rawjpeg"
@@ -84,7 +85,15 @@ func newSharedDeps(cfg *Config) (s sharedDeps, err error) {
 		Advice:  personal.Advice(cfg.Agent.IsPersonal),
 		Answers: s.answers, MaxStreams: min(maxStreams, int64(cfg.connections())/2), Stopping: s.stopping,
 	})
-	return s, err
+	if err != nil {
+		return s, err
+	}
+
+	cfg.Tokens.inner().UseStore(web.TokenStore{
+		View: func() *state.View { return cfg.Store.View() }, Ready: s.web.CheckReady,
+		Leader: catchup.New(func(ctx context.Context) error { return cfg.Store.CatchUp(ctx) }),
+	})
+	return s, nil
 }
 
 // features returns Features, or a gate that asks the deprecated fields.
@@ -159,7 +168,7 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 	buckets := s3.New(s3.Config{
 		Store: cfg.Store, Objects: cfg.Objects, Tokens: cfg.Tokens.inner(), Logger: cfg.Logger, Web: s.web, Control: s.control, Memory: s.objectMemory,
 		URL: cfg.S3URL, Domains: cfg.S3Domains, Origins: cfg.S3Origins, Guard: guard, Traffic: s.traffic, Stopping: s.stopping,
-		Buckets: cfg.Agent.Buckets, CreateBuckets: cfg.Agent.S3CreateBuckets,
+		Buckets: cfg.Agent.Buckets,
 	})
 	jobs := jobapi.New(jobapi.Config{
 		Node: cfg.Node, View: func() *state.View { return cfg.Store.View() }, Alive: s.control.Alive, Buckets: cfg.Agent.Buckets, Logger: cfg.Logger,
@@ -181,7 +190,7 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 			Driver: cfg.Driver,
 			Node:   cfg.Node, Ingest: ingest.Status,
 			Password: cfg.Password, Store: cfg.Store, Raft: cfg.Raft, GiveUpNode: cfg.giveUpNode, Web: s.web, Control: s.control, Stopping: s.stopping,
-			Planner: s.planner, Usage: usage,
+			Planner: s.planner, Usage: usage, Tokens: cfg.Tokens.inner(),
 		}),
 		status: status.New(status.Config{
 			Node: cfg.Node, Version: cfg.Version, Driver: cfg.Driver, Socket: cfg.Socket, SocketDir: cfg.SocketDir, StartedAt: cfg.StartedAt,

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"context"
+	"net/http"
 	"time"
 
 	"github.com/gin-gonic/gin"
@@ -20,6 +21,28 @@ func (s *Server) Roles() map[string]string {
 	}
 	return roles
 }
+
+// Admission has the table's routes with their checks, but each admitted request gets 204.
+func (s *Server) Admission() http.Handler {
+	e := gin.New()
+	for _, r := range s.routes() {
+		r.Handle = admitted
+		e.Handle(r.Method, r.Path, s.web.Serve(r))
+	}
+	return e
+}
+
+// WithoutRole has a route at / whose author has named no role.
+func (s *Server) WithoutRole() http.Handler {
+	e := gin.New()
+	e.GET("/", s.web.Serve(web.Route{Method: http.MethodGet, Path: "/", Handle: admitted}))
+	return e
+}
+
+func admitted(c *gin.Context) (web.Reply, error) { return web.EmptyReply(c, http.StatusNoContent) }
+
+// WithConn is the server's ConnContext.
+var WithConn = web.WithConn
 
 // AsUser is the context of a request that a user's program sent by unix socket.
 func AsUser(ctx context.Context, uid int) context.Context { return web.WithUID(ctx, uint32(uid)) }

@@ -75,7 +75,7 @@ type Config struct {
 	Counters  Counters // nil for none
 	Nodes     Nodes    // nil outside Kubernetes
 	Password  string   // the Redis password, for /v1/credentials and the frames routes
-	Tokens    *Tokens  // nil disables authentication
+	Tokens    *Tokens  // nil makes each caller without a token an admin
 	// FFmpeg names the program that serves recordings and thumbnails of videos; empty for the one in PATH.
 	FFmpeg string
 	// S3URL is where the listener of ServeS3 is reached; empty for none.
@@ -140,6 +140,11 @@ type Server struct {
 func New(cfg Config) (*Server, error) {
 	s := &Server{cfg: cfg}
 	var err error
+	if cfg.Tokens == nil {
+		if s.cfg.Tokens, err = OpenAccess(agentparts.Access{AnonymousRole: "admin"}, cfg.Logger); err != nil {
+			return nil, err
+		}
+	}
 	if s.sharedDeps, err = newSharedDeps(&s.cfg); err != nil {
 		return nil, err
 	}

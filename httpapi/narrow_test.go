@@ -63,8 +63,9 @@ func TestNarrowTokenIsCheckedOnEveryRoute(t *testing.T) {
 	gone, leave := context.WithCancel(httpapi.AsUser(t.Context(), 0)) // a canceled request fails at once, with another code
 	leave()
 	const (
-		publicRoutes = `GET /(healthz|readyz|metrics|openapi.json|v1/session|v1/consume|v1/jobs)$`
-		noFrames     = `GET /(healthz|readyz|metrics|openapi.json|v1/session|v1/jobs)$`
+		lists        = `|GET /v1/(instances|storage|buckets)$|POST /v1/login`
+		publicRoutes = `GET /(healthz|readyz|metrics|openapi.json|v1/session|v1/consume|v1/jobs)$` + lists
+		noFrames     = `GET /(healthz|readyz|metrics|openapi.json|v1/session|v1/jobs)$` + lists
 		frames       = `/v1/(frames/|recordings/|runs/|ingest$|ingest/|newest)|GET /v1/sources`
 		stored       = `/(objects|connection$|tar$|warm$|:framedb_id/members$|(get|put)-many|thumbnail|outcomes|jobs/)`
 	)
@@ -74,7 +75,7 @@ func TestNarrowTokenIsCheckedOnEveryRoute(t *testing.T) {
 		{"writer", "sources=other instances=*", publicRoutes + "|" + stored},
 		{"writer", "sources=other instances=other", publicRoutes},
 		{"reader", "sources=* instances=*", noFrames + "|(GET|HEAD) .*(" + frames + "|/(objects|tar$|thumbnail|outcomes|:name/(results|sample|backlog)|jobs/:bucket/:name$))|GET /v1/sources|get-many|connection$|warm$|:framedb_id/members$"},
-		{"consumer", "sources=*", `GET /(healthz|readyz|metrics|openapi.json|v1/session|v1/consume)$`},
+		{"consumer", "sources=*", `GET /(healthz|readyz|metrics|openapi.json|v1/session|v1/consume)$|POST /v1/login`},
 	} {
 		tokens.grant(c.role, c.patterns)
 		for _, e := range endpoints() {

@@ -17,18 +17,19 @@ info:
     You can retry a 429, 503 or 507 that has Retry-After, and a 503 also at another agent. After `outcome_unknown`, repeat
     the request with the same Idempotency-Key: within ten minutes it is applied only once.
 
-    If the agents have API tokens (api_tokens_file), all paths except /healthz, /readyz, /metrics and /openapi.json require
-    one. The reader role allows read-only requests, writer also allows changing data (frames, reference counts, leases and
-    objects), and admin allows everything. A missing or unknown token gets 401 `unauthorized`. A 403 `forbidden` names the
-    required role. A narrow token (narrow_tokens_file) may use only the routes for the frames of its sources and the objects
-    of its instances.
+    All paths except /healthz, /readyz, /metrics and /openapi.json require a token, as Bearer or as the password of Basic.
+    Root and the agent's user need none on the unix socket, nor does the user of an agent with --dev on loopback. Any other
+    caller without one has the role of anonymous_role, by default none. The reader role allows read-only requests, writer
+    also allows changing data (frames, reference counts, leases and objects), and admin allows everything. A missing or
+    unknown token gets 401 `unauthorized`. A 403 `forbidden` names the required role. A narrow token may use only the routes
+    for the frames of its sources and the objects of its instances, and lists only those instances.
 
     A browser must address the agent by IP address, as localhost, by its node name, by a Kubernetes service name or by a
     name in page_host. Pages of other origins cannot change anything. Lists larger than 64 KiB are sent without
     Content-Length.
 servers:
 - {url: 'http://127.0.0.1:5000', description: the agent of this machine}
-security: [{}, {token: []}]
+security: [{}, {token: []}, {basic: []}]
 tags:
 - {name: clusters, description: in-memory clusters}
 - {name: instances, description: FrameDB IDs and how to reach them}
@@ -43,6 +44,7 @@ tags:
 - {name: objects, description: "objects by key in any instance, in-memory or persistent; programs that can reach Redis or the database use it directly"}
 - {name: jobs, description: "programs that process the objects of a bucket, and whose results are stored beside those"}
 - {name: backups, description: 'copies of the objects of an instance in S3-compatible storage'}
+- {name: tokens, description: API tokens}
 - {name: nodes}
 - {name: agent}
 - {name: first, description: "the first FrameDB's endpoints"}
@@ -1333,7 +1335,7 @@ paths:
       summary: Map a source with groups, give it a camera, and wait for its first picture
       description: >-
         It creates a cluster if the deployment has none. A camera that sends no picture stays, and `status` has the cause.
-        Repeating the request changes nothing. Without tokens, only the unix socket and loopback may add or update a camera.
+        Repeating the request changes nothing. Without a token, only the unix socket and loopback may add or update a camera.
       parameters: &cameraChange
       - {$ref: '#/components/parameters/key'}
       - {name: wait, in: query, description: how long to wait for a picture; default 20s, schema: {type: string}}
@@ -1360,7 +1362,7 @@ paths:
       operationId: compareCamera
       tags: [ingestions]
       summary: Tell whether a source's camera has this URL and login
-      description: It changes nothing. Without tokens, only the unix socket and loopback may ask.
+      description: It changes nothing. Without a token, only the unix socket and loopback may ask.
       requestBody:
         required: true
         content:
@@ -2809,6 +2811,73 @@ paths:
       responses:
         '200': {description: Raft, content: {application/json: {schema: {$ref: '#/components/schemas/RaftStatus'}}}}
         default: *failure
+  /v1/tokens:
+    get:
+      operationId: listTokens
+      tags: [tokens]
+      summary: List the tokens, without their values
+      responses:
+        '200':
+          description: the created tokens and those in this agent's files, by name
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  type: object
+                  required: [name, role]
+                  properties:
+                    name: {type: string}
+                    role: &tokenRole {type: string, enum: [reader, writer, admin, consumer]}
+                    sources: &tokenPatterns {type: array, minItems: 1, items: {type: string}}
+                    instances: *tokenPatterns
+                    groups: *tokenPatterns
+                    in_file: {type: boolean}
+        default: *failure
+    post:
+      operationId: createToken
+      tags: [tokens]
+      summary: Create a token; only this response has its value
+      description: With sources or instances, the token is narrow. anonymous_role does not allow this route.
+      parameters: *keyed
+      requestBody:
+        required: true
+        content: &token
+          application/json:
+            schema:
+              type: object
+              required: [name, role]
+              additionalProperties: false
+              properties:
+                name: &tokenName {type: string, maxLength: 64, pattern: '^[A-Za-z0-9][A-Za-z0-9._-]*$'}
+                role: *tokenRole
+                sources: *tokenPatterns
+                instances: *tokenPatterns
+                groups: *tokenPatterns
+                value: {type: string, minLength: 16, maxLength: 1024, description: by default the agent generates it}
+      responses: {'201': {description: the token with its value, content: *token}, default: *failure}
+  /v1/tokens/{name}:
+    parameters: [{name: name, in: path, required: true, schema: *tokenName}]
+    delete:
+      operationId: removeToken
+      tags: [tokens]
+      summary: Remove a token, and disconnect the streams that use it
+      description: anonymous_role does not allow this route.
+      parameters: *keyed
+      responses: {'200': {description: the former token without its value, content: *token}, default: *failure}
+  /v1/login:
+    post:
+      operationId: login
+      tags: [tokens]
+      summary: Get a token for a browser, which has the caller's rights for 12 hours
+      description: >-
+        It ends with the caller's token. For a caller on the unix socket without a token, it is valid only at this agent,
+        until that restarts.
+      responses:
+        '200':
+          description: the login; empty if the caller's browser needs none
+          content: {application/json: {schema: {type: object, properties: {value: {type: string}, expires: {type: string, format: date-time}}}}}
+        default: *failure
   /v1/status:
     get:
       operationId: status
@@ -3147,6 +3216,7 @@ paths:
 components:
   securitySchemes:
     token: {type: http, scheme: bearer, description: 'an API token; root and the user of the agent need none on its unix socket'}
+    basic: {type: http, scheme: basic, description: 'an API token as the password, with any user name'}
   parameters:
     wait: {name: wait, in: query, description: 'how long to wait until it is done, such as 90s, or in seconds; at most 10m', schema: {type: string, default: 120s}}
     key: {name: Idempotency-Key, in: header, description: makes it safe to repeat the request for ten minutes, schema: {type: string, maxLength: 128}}
@@ -3386,7 +3456,7 @@ components:
         node: {$ref: '#/components/schemas/NodeName'}
         version: {type: string}
         personal: {type: boolean, description: whether this is a user's personal agent}
-        tokens: {type: boolean, description: whether the agent asks for API tokens; without them everybody is an admin}
+        tokens: {type: boolean, description: 'whether the caller has sent a token, or would need one over TCP'}
         name: {type: string, description: the token's name}
         role: {type: string, enum: [consumer, reader, writer, admin]}
         sources: {type: array, items: {type: string}, description: the patterns of a narrow token's sources; absent for other tokens}
@@ -4499,7 +4569,7 @@ components:
           required: [url]
           additionalProperties: false
           description: >-
-            a network camera that an agent decodes with ffmpeg. Without tokens, only the unix socket and loopback may set one.
+            a network camera that an agent decodes with ffmpeg. Without a token, only the unix socket and loopback may set one.
             Rejected until all registered agents support it
           properties:
             url:

@@ -107,17 +107,17 @@ func (s *Server) v1Routes() []web.Route {
 		web.Admin.Post("/v1/clusters/:name/sweep", web.Strict(s.frames.SweepCluster)),
 		web.Admin.Post("/v1/sync", web.Strict(s.resources.Sync, "adopt")),
 
-		web.Reader.Get("/v1/instances", s.control.Reads(s.resources.ListInstances, wire.TableInstances, wire.TablePersistent)),
+		web.Reader.Get("/v1/instances", s.control.Reads(s.resources.ListInstances, wire.TableInstances, wire.TablePersistent)).Narrow(web.AnyScope),
 		web.Reader.Get("/v1/instances/:framedb_id", s.resources.GetInstance()),
 
-		web.Reader.Get("/v1/storage", s.control.Reads(s.resources.ListStorage, wire.TablePersistent)),
+		web.Reader.Get("/v1/storage", s.control.Reads(s.resources.ListStorage, wire.TablePersistent)).Narrow(web.AnyScope),
 		web.Admin.Post("/v1/storage", web.Strict(s.resources.CreateStorage, "framedb_id", "node_tag")),
 		web.Reader.Get("/v1/storage/:framedb_id", s.control.Reads(s.resources.GetStorage, wire.TablePersistent)),
 		web.Admin.Patch("/v1/storage/:framedb_id", web.Strict(s.resources.UpdateStorage)),
 		web.Admin.Post("/v1/storage/:framedb_id/move", web.Strict(s.resources.MoveStorage)),
 		web.Admin.Delete("/v1/storage/:framedb_id", s.resources.RemoveStorage),
 
-		web.Reader.Get("/v1/buckets", s.resources.ListBuckets),
+		web.Reader.Get("/v1/buckets", s.resources.ListBuckets).Narrow(web.AnyScope),
 		web.Admin.Post("/v1/buckets", web.Strict(s.resources.CreateBucket, "name")),
 		web.Reader.Get("/v1/buckets/:name", s.resources.GetBucket),
 		web.Admin.Patch("/v1/buckets/:name", web.Strict(s.resources.UpdateBucket)),
@@ -231,6 +231,11 @@ func (s *Server) v1Routes() []web.Route {
 
 		web.Reader.Get("/v1/raft", s.resources.RaftStatus),
 		web.Admin.Post("/v1/raft/transfer", web.Strict(s.resources.TransferLeadership)),
+
+		web.Admin.Get("/v1/tokens", s.resources.ListTokens),
+		web.Admin.Post("/v1/tokens", web.Strict(s.resources.CreateToken, "name", "role")),
+		web.Admin.Delete("/v1/tokens/:name", s.resources.RemoveToken),
+		web.Reader.Post("/v1/login", s.resources.Login).Narrow(web.AnyScope).ForConsumers(),
 	}
 }
 

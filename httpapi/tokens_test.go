@@ -64,7 +64,7 @@ var (
 		"POST /routing/getMapping", "POST /routing/getMappingMetadata", "POST /routing/getSourcesByInstance", "POST /routing/getSourcesByNode",
 		"POST /routing/getLeastAssignedInstance", "POST /routing/getMaxAssignedInstance",
 		"POST /nodes/getFramedbPods", "POST /nodes/getFramedbNodes",
-		"POST /v1/framedbs/:framedb_id/get-many", "POST /v1/buckets/:name/warm",
+		"POST /v1/framedbs/:framedb_id/get-many", "POST /v1/buckets/:name/warm", "POST /v1/login",
 	}
 	forWriters = []string{"GET /v1/consume",
 		"GET /v1/jobs/:bucket/:name/work", "DELETE /v1/jobs/:bucket/:name", "POST /v1/jobs/:bucket/:name/retry", "POST /v1/jobs/:bucket/:name/prune",
@@ -84,7 +84,7 @@ func requiredRole(e endpoint) string {
 		return "reader"
 	case slices.Contains(forWriters, e.String()):
 		return "writer"
-	case strings.HasPrefix(e.route, "/debug/pprof"):
+	case strings.HasPrefix(e.route, "/debug/pprof"), e.route == "/v1/tokens":
 		return "admin"
 	case e.method == "GET", e.method == "HEAD":
 		return "reader"

@@ -10,6 +10,7 @@ import (
 
 	"github.com/framedb/framedb/agent/cli/internal/command"
 	"github.com/framedb/framedb/agent/demo"
+	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -66,7 +67,10 @@ func runDemo(ctx context.Context, s *command.Session, o demo.Options) error {
 	}
 	o.Command, o.Program = s.CommandLine(), []string{self, "demo"}
 	if s.Addr != "" {
-		o.Program = append(o.Program, "--addr", s.Addr)
+		// The programs inherit it. All users can read a command line, and the address may have a token.
+		if err := os.Setenv(client.EnvAddr, s.Addr); err != nil {
+			return err
+		}
 	}
 	bar := s.Progress("frames")
 	o.Note = func(line string) {

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -19,6 +20,7 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/personal"
+	"github.com/framedb/framedb/internal/text/agentaddr"
 )
 
 func openCommand(a *command.App) *cobra.Command {
@@ -29,7 +31,8 @@ func openCommand(a *command.App) *cobra.Command {
 		Long: `Print the address of the web UI, and open it in a browser.
 
 It is the web UI of your personal agent, unless --addr, ` + client.EnvAddr + ` or ` + client.EnvSocket + `
-names another. The personal agent's address has a secret, and changes at each start.
+names another. The printed address logs the browser in with your rights, so keep it to
+yourself. That login lasts for 12 hours, and on your personal agent until it exits.
 The browser is the program in BROWSER, or else xdg-open if there is a display.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.NamedOrPersonal().Run(func(ctx context.Context, s *command.Session, _ []string) error {
@@ -48,17 +51,27 @@ func openPage(ctx context.Context, s *command.Session, noBrowser bool) error {
 		return err
 	}
 
-	forBrowser := page
-	if s.UsesPersonal() {
-		if page, forBrowser, err = addSecret(page); err != nil {
-			return err
-		}
+	secret, folder, err := loginOf(ctx, s)
+	if err != nil {
+		return err
 	}
 
+	if secret != "" {
+		page += "#token=" + secret
+	}
 	if err := s.PrintLine(map[string]string{"url": page}, "%s", command.Printable(page)); err != nil || noBrowser {
 		return err
 	}
-	if err := startBrowser(forBrowser); err != nil {
+
+	forBrowser := page
+	if secret != "" {
+		forBrowser, err = writeRedirect(folder, page)
+	}
+	if err == nil {
+		err = startBrowser(forBrowser)
+	}
+
+	if err != nil {
 		s.Note("no browser was opened, because %v: open the address yourself", err)
 	} else if forBrowser != page {
 		s.Note("if your browser cannot read the file that it gets, as with Ubuntu's snaps, paste this address into it")
@@ -68,7 +81,7 @@ func openPage(ctx context.Context, s *command.Session, noBrowser bool) error {
 
 // pageAddress prefers the address in use, because a proxy or a tunnel may be the only way to the agent.
 func pageAddress(ctx context.Context, s *command.Session) (string, error) {
-	if first, _, _ := strings.Cut(s.ChosenAddr, ","); strings.HasPrefix(first, "http://") || strings.HasPrefix(first, "https://") {
+	if first, _, _ := strings.Cut(agentaddr.Printable(s.ChosenAddr), ","); strings.HasPrefix(first, "http://") || strings.HasPrefix(first, "https://") {
 		return strings.TrimSuffix(first, "/") + "/", nil
 	}
 
@@ -89,22 +102,38 @@ func pageAddress(ctx context.Context, s *command.Session) (string, error) {
 	return page.String(), nil
 }
 
-// addSecret returns the personal agent's page with its token, and a private file that leads there. The
-// browser gets the file, because all users can read a command line.
-func addSecret(page string) (secretPage, file string, err error) {
+// loginOf returns the secret that logs the caller's browser in, or "" if it needs none. folder is the user's own.
+func loginOf(ctx context.Context, s *command.Session) (secret, folder string, err error) {
+	if !s.UsesPersonal() {
+		if cache, err := os.UserCacheDir(); err == nil {
+			folder = filepath.Join(cache, "framedb")
+		}
+		login, err := s.Client.Login(ctx)
+		return login.Value, folder, err
+	}
+
 	home, err := personal.FindHome()
 	if err != nil {
 		return "", "", err
 	}
-	token, err := home.Token()
-	if err != nil {
-		return "", "", err
+	secret, err = home.Token()
+	return secret, string(home), err
+}
+
+// writeRedirect returns a private file that leads to a page. The browser gets the file, because all users
+// can read a command line.
+func writeRedirect(folder, page string) (file string, err error) {
+	if folder == "" {
+		return "", errors.New("HOME is not set")
+	}
+	if err := os.MkdirAll(folder, 0o700); err != nil {
+		return "", err
 	}
 
-	secretPage, file = page+"#token="+token, home.Join("open.html")
+	file = filepath.Join(folder, "open.html")
 	redirect := fmt.Sprintf(`<!doctype html><meta http-equiv="refresh" content="0;url=%[1]s"><a href="%[1]s">Open FrameDB</a>`,
-		html.EscapeString(secretPage))
-	return secretPage, file, os.WriteFile(file, []byte(redirect), 0o600)
+		html.EscapeString(page))
+	return file, os.WriteFile(file, []byte(redirect), 0o600)
 }
 
 // startBrowser does not wait, because a browser that was not running yet ends only with its last window.

@@ -29,6 +29,7 @@ func addCommands(a *command.App, root *cobra.Command) {
 	storage.AddCommands(a, root)
 	cameras.AddCommands(a, root)
 	jobs.AddCommands(a, root)
+	addTokenCommands(a, root)
 	root.AddCommand(statusCommand(a), exportCommand(a), applyCommand(a), demoCommand(a), openCommand(a), versionCommand())
 }
 

@@ -99,7 +99,7 @@ const inPod = "kubectl -n framedb exec ds/framedb-agent -- framedb doctor"
 
 func (r *report) noAgent(f *facts) {
 	if errors.Is(f.unreachableErr, wire.ErrUnauthorized) {
-		r.unknown(CheckAgent, "set FRAMEDB_TOKEN_FILE, or run this as root on a node with an agent", "%s", f.unreachableErr)
+		r.unknown(CheckAgent, "set FRAMEDB_TOKEN_FILE to a file with a token from framedb token create, or run this as root on a node with an agent", "%s", f.unreachableErr)
 		return
 	}
 	if f.running || wire.AsError(f.unreachableErr).RetryAfter > 0 {

@@ -23,14 +23,15 @@ export const addressed = (line) => (session.personal ? line.replace(/^framedb (?
 // isNarrow reports whether the token allows only some sources. Such a token cannot read groups, cameras or findings.
 export const isNarrow = () => Boolean(session.sources);
 
-// A narrow token may not list the instances, so it gets those that it names.
-export const instancesOfToken = () => session.instances.filter((name) => !/[*?[]/.test(name));
+// instancesOfToken returns the buckets, databases and clusters of a narrow token, which may not read the status.
+export const instancesOfToken = async () => [...new Set((await get('v1/instances')).map((i) => i.cluster ?? i.framedb_id))].sort();
 
 export function setToken(token) {
 	session.token = token;
 	session.role = null;
 	session.sources = null;
 	session.instances = null;
+	session.name = '';
 	if (token) sessionStorage.setItem(tokenKey, token); else sessionStorage.removeItem(tokenKey);
 }
 

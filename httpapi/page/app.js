@@ -111,7 +111,9 @@ function putJobsFirst() {
 // drawIdentity shows the responding agent and the name of the token in use.
 function drawIdentity() {
 	const { role, name, tokens, node } = session;
-	$('who').replaceChildren(...flat(role ? [state(disconnected ? 'wrong' : 'ok', node), tokens && !session.personal && button(`${name}, ${role}`, signOut, { kind: 'quiet', label: `Your token ${name} has the role ${role}. Use another one` })] : []));
+	const label = `${name ? `Your token ${name} has` : 'You have'} the role ${role}. Use ${tokens ? 'another one' : 'a token'}`;
+	const canChange = (tokens || role !== 'admin') && !session.personal;
+	$('who').replaceChildren(...flat(role ? [state(disconnected ? 'wrong' : 'ok', node), canChange && button(name ? `${name}, ${role}` : role, signOut, { kind: 'quiet', label })] : []));
 }
 function signOut() {
 	session.refused = '';

@@ -69,11 +69,14 @@ function list(found) {
 	];
 }
 
-const instancesOfNarrowToken = () => [
-	head('Instances'),
-	h('p.hint', `Your token allows ${session.instances.join(', ')}. It cannot list the IDs that match a pattern, or read nodes and addresses.`),
-	h('div.panel', table('Instances', [['ID']], instancesOfToken().map((id) => [instanceLink(id)]))),
-];
+function instancesOfNarrowToken() {
+	const body = h('div.panel', h('p.none', 'Reading the instances …'));
+	poll(5000, async () => {
+		const ids = await instancesOfToken();
+		replaceIfChanged(body, ids.join(), () => table('Instances', [['ID']], ids.map((id) => [instanceLink(id)])));
+	});
+	return [head('Instances'), h('p.hint', `Your token allows ${session.instances.join(', ')}.`), body];
+}
 
 export function instance(id) {
 	const browse = h('a.button', { href: `#/objects/${path(id)}` }, 'Browse objects');

@@ -55,7 +55,7 @@ export function objects(id = '', ...folder) {
 		await draw({ id, prefix, wanted, signal: listSignal, body, queue, uploadFiles, isLinked, reload: list, isGrid: shown === 'Grid' }, page);
 	}
 	poll(5000, async () => {
-		const status = isNarrow() ? statusOfToken() : await get('v1/status', { signal });
+		const status = isNarrow() ? await statusOfToken() : await get('v1/status', { signal });
 		const ids = [...status.storage.map((s) => s.framedb_id), ...status.clusters.map((c) => c.name)];
 		id ||= ids[0];
 		tools.hidden = !id;
@@ -77,7 +77,7 @@ export function objects(id = '', ...folder) {
 	return [head('Objects', details, jobs, tools, button('Create a bucket', createBucket, { needs: 'admin' })), links, body];
 }
 
-const statusOfToken = () => ({ clusters: [], storage: instancesOfToken().map((name) => ({ framedb_id: name })) });
+const statusOfToken = async () => ({ clusters: [], storage: (await instancesOfToken()).map((name) => ({ framedb_id: name })) });
 
 // read fetches the next page of a folder and appends it.
 async function read(id, prefix, signal, before = { folders: [], objects: [], next: '' }) {

@@ -16,7 +16,9 @@ export function token(start) {
 		setToken(text);
 		await start();
 	} },
-	h('h1', { tabindex: -1 }, 'This FrameDB asks for a token'), h('p', 'Ask your operator for one. Tokens are listed in the agents’ api_tokens_file. For your personal agent, paste the address that framedb open prints.'),
+	h('h1', { tabindex: -1 }, 'This FrameDB asks for a token'),
+	h('p', 'Paste the address that ', h('code', 'framedb open'), ' prints, or a token. An admin, or root on the agent’s machine, makes one with ',
+		h('code', 'framedb token create NAME --role reader'), '.'),
 	h('label.field', h('span', 'Token'), input), errorText, h('button.button.main', 'Continue'),
 	facts([['reader', 'views everything'], ['writer', 'also uploads and deletes objects'], ['admin', 'also changes clusters, sources and nodes']]));
 }

@@ -2,6 +2,7 @@ package pagetest
 
 import (
 	"fmt"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"io"
 	"net"
 	"net/http"
@@ -46,7 +47,7 @@ func TestGroupRoutesRefuseCrossSiteBrowsers(t *testing.T) {
 	if !inNamespace(t, agentHost, siteHost) {
 		return
 	}
-	n := startOn(t, agentHost)
+	n := startOn(t, agentHost, agenttest.AnonymousAdmin)
 	n.cameras("cam")
 	n.streamFrames("cam")
 	site, err := net.Listen("tcp", siteHost+":0")

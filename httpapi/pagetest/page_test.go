@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/proctest"
 )
 
@@ -25,7 +26,7 @@ const hostile = "<img src=x onerror=alert(1)>"
 // prefix, and each of its reads fails twice before it succeeds.
 func TestPageViewsOpen(t *testing.T) {
 	t.Parallel()
-	n := start(t)
+	n := start(t, agenttest.AnonymousAdmin) // for the proxy
 	n.cameras("gate-north", "dock-west")
 	n.waitingFor("gate-north")
 	n.send("gate-north", 4)
@@ -96,7 +97,7 @@ func (n *node) waitingFor(source string) {
 // under a host name that the agent knows from page_host.
 func TestPageActionsConfirmAndApply(t *testing.T) {
 	t.Parallel()
-	n := start(t, "FRAMEDB_PAGE_HOST=frames.test")
+	n := start(t, "FRAMEDB_PAGE_HOST=frames.test", agenttest.AnonymousAdmin)
 	b := open(t, narrowWidth, narrowHeight, "--host-resolver-rules=MAP frames.test "+n.host)
 	b.visit(strings.Replace(n.url(), n.host, "frames.test", 1))
 	b.waitForText(".empty h2", "Create a cluster, then send it a camera")

@@ -32,12 +32,19 @@ type API struct {
 	ThumbnailTimeout time.Duration
 	// JobWarning, if not empty, is one line that each run of a job shows to its user.
 	JobWarning string
-	// S3CreateBuckets lets S3 clients create buckets although the agent has no tokens.
-	S3CreateBuckets bool
 	// IsPersonal is true for a user's own agent, which shows other users not even its metrics.
 	IsPersonal bool
 	// Connected is called for each new connection to the API, and its result when that is closed.
 	Connected func() (closed func())
+}
+
+// Access is the parameter of httpapi.OpenAccess.
+type Access struct {
+	TokensFile, NarrowTokensFile string // empty for none
+	// AnonymousRole is the setting anonymous_role. Empty means none.
+	AnonymousRole string
+	// AdmitsOwnUser makes the agent's user an admin on loopback.
+	AdmitsOwnUser bool
 }
 
 type thumbnailTimeoutKey struct{}

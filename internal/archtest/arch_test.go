@@ -53,7 +53,7 @@ func TestImportsPointDownwards(t *testing.T) {
 
 // apiBasics lists the packages below httpapi/internal that others there may import, lowest
 // first. Every other package there is an area, which only the table of routes imports.
-var apiBasics = []string{"traffic", "web", "control", "activity", "thumbnail", "objectguard"}
+var apiBasics = []string{"connowner", "traffic", "web", "control", "activity", "thumbnail", "objectguard"}
 
 // checkAPI keeps the areas of the API apart, and Redis commands out of their handlers.
 func checkAPI(t *testing.T, file, folder, path string) {

@@ -38,8 +38,7 @@ type Config struct {
 	Personal bool `koanf:"-"`
 	// DataDir holds the agent's persistent state. Only one agent may use it at a time.
 	DataDir string `koanf:"data_dir"`
-	// Listen is the host:port of the REST API. An empty host means all addresses. Without an
-	// APITokensFile, anyone who reaches the port can change FrameDB.
+	// Listen is the host:port of the REST API. An empty host means all addresses.
 	Listen string `koanf:"listen"`
 	// S3Listen is the host:port of the S3 endpoint, or empty for none. It uses the REST API's
 	// TLS files, tokens, audit log and metrics.
@@ -48,8 +47,6 @@ type Config struct {
 	S3Domains []string `koanf:"s3_domains"`
 	// S3CORSOrigins are the web origins whose pages may use the S3 endpoint. "*" allows all.
 	S3CORSOrigins []string `koanf:"s3_cors_origins"`
-	// S3CreateBuckets lets S3 clients create buckets although the agent has no tokens. Default: Dev.
-	S3CreateBuckets bool `koanf:"s3_create_buckets"`
 	// Socket is the path of the agent's unix socket, at most 107 bytes.
 	Socket string `koanf:"socket"`
 	// SocketDir is where the Redis sockets and <node tag>.sock are.
@@ -111,11 +108,12 @@ type Config struct {
 	// TLSOptional also allows plaintext connections in both directions, for a rolling
 	// migration to TLS.
 	TLSOptional bool `koanf:"tls_optional"`
-	// APITokensFile makes the REST API require tokens. Each line is NAME ROLE TOKEN. All
+	// AnonymousRole is the role of a caller without a token: none, reader, writer or admin.
+	AnonymousRole string `koanf:"anonymous_role"`
+	// APITokensFile holds tokens besides the created ones. Each line is NAME ROLE TOKEN. All
 	// agents need the same tokens. The file is reloaded every few seconds.
 	APITokensFile string `koanf:"api_tokens_file"`
 	// NarrowTokensFile holds further tokens that are limited to some sources and instances.
-	// It needs APITokensFile.
 	NarrowTokensFile string `koanf:"narrow_tokens_file"`
 	// PageHosts are further host names under which browsers may open the page,
 	// such as that of an ingress.

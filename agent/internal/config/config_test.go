@@ -52,18 +52,30 @@ func TestConfigPrefersFlagThenEnvironmentThenFile(t *testing.T) {
 	}
 }
 
-func TestS3CreateBucketsIsOnOnlyForDev(t *testing.T) {
+func TestOnlyDevWithoutFilesAdmitsItsOwnUser(t *testing.T) {
 	for _, c := range []struct {
-		flags, env []string
-		want       bool
+		config Config
+		want   bool
 	}{
-		{nil, nil, false},
-		{nil, []string{"FRAMEDB_S3_CREATE_BUCKETS=true"}, true},
-		{[]string{"--dev"}, nil, true},
-		{[]string{"--dev"}, []string{"FRAMEDB_S3_CREATE_BUCKETS=false"}, false},
+		{Config{}, false},
+		{Config{Dev: true}, true},
+		{Config{Dev: true, APITokensFile: "tokens"}, false},
+		{Config{Dev: true, NarrowTokensFile: "narrow"}, false},
 	} {
-		if got, err := load(t, c.flags, c.env, ""); err != nil || got.S3CreateBuckets != c.want {
-			t.Errorf("%v %v: got %v and %v, want %v", c.flags, c.env, got.S3CreateBuckets, err, c.want)
+		if got := AccessOf(&c.config).AdmitsOwnUser; got != c.want {
+			t.Errorf("%+v: got %v, want %v", AccessOf(&c.config), got, c.want)
+		}
+	}
+}
+
+func TestAnonymousRoleIsNoneByDefault(t *testing.T) {
+	if c, err := load(t, []string{"--dev"}, nil, ""); err != nil || AdmitsAnonymous(&c) {
+		t.Errorf("got the role %q and %v, want none", c.AnonymousRole, err)
+	}
+
+	for file, want := range map[string]string{"anonymous_role: consumer": "reader", "s3_create_buckets: true": "anonymous_role"} {
+		if _, err := load(t, []string{"--dev"}, nil, file); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "known keys") {
+			t.Errorf("%s: got %v, want an error that names %s", file, err, want)
 		}
 	}
 }
@@ -118,7 +130,8 @@ func TestBadConfigurationNamesTheKey(t *testing.T) {
 		{"password file", nil, []string{"FRAMEDB_PASSWORD_FILE=/nonexistent"}, "", "password_file"},
 		{"a wildcard as S3 domain", nil, []string{"FRAMEDB_S3_DOMAINS=s3.example,*.s3.example"}, "", "s3_domains"},
 		{"an origin with a path", nil, []string{"FRAMEDB_S3_CORS_ORIGINS=https://a.example,https://b.example/"}, "", "s3_cors_origins"},
-		{"any origin without tokens", nil, []string{"FRAMEDB_S3_CORS_ORIGINS=*"}, "", "s3_cors_origins"},
+		{"any origin with --dev", []string{"--dev"}, []string{"FRAMEDB_S3_CORS_ORIGINS=*"}, "", "s3_cors_origins"},
+		{"any origin with an anonymous role", nil, []string{"FRAMEDB_S3_CORS_ORIGINS=*"}, "anonymous_role: reader", "s3_cors_origins"},
 		{"a URL as page host", nil, []string{"FRAMEDB_PAGE_HOST=a.example,https://b.example/"}, "", "page_host"},
 		{"narrow tokens alone", nil, []string{"FRAMEDB_NARROW_TOKENS_FILE=/dev/null"}, "", "narrow_tokens_file"},
 		{"API tokens", nil, []string{"FRAMEDB_API_TOKENS_FILE=/nonexistent"}, "", "api_tokens_file"},

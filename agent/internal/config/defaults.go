@@ -30,9 +30,6 @@ func (c *Config) applyDefaults(isGiven func(key string) bool) {
 		if !isGiven("stop_processes_on_exit") {
 			c.StopProcessesOnExit = c.extra.Temporary
 		}
-		if !isGiven("s3_create_buckets") {
-			c.S3CreateBuckets = true
-		}
 		fill(&c.Advertise, "127.0.0.1")
 		fill(&c.Listen, net.JoinHostPort(c.Advertise, "5000"))
 		if len(c.NodeTags) == 0 {
@@ -50,6 +47,7 @@ func (c *Config) applyDefaults(isGiven func(key string) bool) {
 	fill(&c.GossipLabel, "framedb")
 	c.fillIngest()
 	c.fillTokensFile()
+	fill(&c.AnonymousRole, noRole)
 	fill(&c.LogLevel, "info")
 	fill(&c.LogFormat, "text")
 	if c.DataDir != "" {

@@ -56,6 +56,7 @@ func (c *Config) Validate() error {
 		{certs.CAField, checkReadable(c.TLSCAFile)},
 		{certs.RedisCertField, checkReadable(c.RedisTLSCertFile)},
 		{certs.RedisKeyField, checkReadable(c.RedisTLSKeyFile)},
+		{"anonymous_role", optional(c.AnonymousRole, func() error { return oneOf(c.AnonymousRole, noRole, "reader", "writer", "admin") })},
 		{"api_tokens_file", checkTokens(c.APITokensFile, "")},
 		{"narrow_tokens_file", checkNarrowTokens(c.APITokensFile, c.NarrowTokensFile)},
 		{"ffmpeg_hwaccel", video.CheckAccelerator(c.FFmpegHWAccel)},
@@ -171,8 +172,9 @@ func checkPageHost(name string) error {
 func (c *Config) checkOrigin(origin string) error {
 	u, err := url.Parse(origin)
 	switch {
-	case origin == "*" && c.APITokensFile == "":
-		return wire.Errorf(wire.CodeInvalidArgument, "without api_tokens_file, * would let any web site change all objects: set that file, or name the origins")
+	case origin == "*" && (AdmitsAnonymous(c) || AccessOf(c).AdmitsOwnUser):
+		return wire.Errorf(wire.CodeInvalidArgument,
+			"with anonymous_role, or with --dev and no api_tokens_file, * would let any web site use the objects: name the origins")
 	case origin == "*":
 		return nil
 	case err != nil || u.Host == "" || !strings.EqualFold(origin, u.Scheme+"://"+u.Host) || strings.Contains(origin, "*"):

@@ -2,7 +2,6 @@ package health
 
 import (
 	"fmt"
-	"net/netip"
 	"os"
 	"slices"
 	"time"
@@ -18,10 +17,9 @@ import (
 
 // SecurityCheck judges the settings and the secret files of an agent.
 type SecurityCheck struct {
-	Node      wire.NodeName
-	Config    *config.Config
-	Password  string // with which the agent has started
-	HasTokens bool
+	Node     wire.NodeName
+	Config   *config.Config
+	Password string // with which the agent has started
 }
 
 // Findings reports unsafe settings. They are notices, because a deployment on
@@ -30,15 +28,10 @@ func (s SecurityCheck) Findings() (list []wire.Finding) {
 	notice := func(message, remedy, command string) {
 		list = append(list, wire.Finding{Grade: wire.GradeWarning, Check: findings.Security, Notice: true, Node: s.Node, What: message, Remedy: remedy, Command: command})
 	}
-	// The message names no node, so that the findings of all agents without tokens merge into
-	// one.
-	if addr, err := netip.ParseAddrPort(s.Config.Listen); err == nil && !addr.Addr().IsLoopback() && !s.HasTokens {
-		notice(fmt.Sprintf("the API listens on %s without tokens: anyone who reaches it can read and change everything", s.Config.Listen),
-			"Set api_tokens_file on all agents, or listen on 127.0.0.1.", "")
-	}
-	if addr, err := netip.ParseAddrPort(s.Config.S3Listen); err == nil && !addr.Addr().IsLoopback() && !s.HasTokens && len(list) == 0 {
-		notice(fmt.Sprintf("the S3 endpoint listens on %s without tokens: anyone who reaches it can read and change all objects", s.Config.S3Listen),
-			"Set api_tokens_file on all agents, or set s3_listen to an address of 127.0.0.1.", "")
+	// The message names no node, so that the findings of all agents merge into one.
+	if config.AdmitsAnonymous(s.Config) {
+		notice(fmt.Sprintf("anonymous_role is %[1]s: anyone who reaches an agent has the role %[1]s without a token", s.Config.AnonymousRole),
+			"Unless you want that, give each program a token from framedb token create, and remove the setting on all agents.", "")
 	}
 	for _, file := range config.SecretFiles(s.Config) {
 		if info, err := os.Stat(file); err == nil && info.Mode().Perm()&0o006 != 0 {

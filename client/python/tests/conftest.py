@@ -50,8 +50,8 @@ def pytest_testnodedown(node: Any) -> None:
 
 @pytest.fixture(scope="session")
 def agent() -> Iterator[Agent]:
-    """One agent with a cluster, for all tests that do not break it."""
-    agent = Agent(FRAMEDB_SHARED_MEMORY_BYTES=str(256 << 20))
+    """One agent with a cluster, for all tests that do not break it. Some run as another user."""
+    agent = Agent(FRAMEDB_SHARED_MEMORY_BYTES=str(256 << 20), FRAMEDB_ANONYMOUS_ROLE="admin")
     try:
         agent.start()
         with framedb.connect(agent.addr) as db:

@@ -118,11 +118,11 @@ func (s *Service) expectedIndex(c *gin.Context) (*uint64, error) {
 }
 
 func (s *Service) checkMaySetCamera(c *gin.Context) error {
-	if s.cfg.Web.IsVouchedFor(c.Request) {
+	if web.CallerOf(c).IsVouchedFor(c.Request) {
 		return nil
 	}
 	return wire.InField("camera", wire.Errorf(wire.CodeForbidden,
-		"a camera makes agents open connections: set it on an agent's own machine, or configure tokens and use an admin's"))
+		"a camera makes agents open connections: set it on an agent's own machine, or use an admin's token from framedb token create"))
 }
 
 // checkVideo checks the camera and the recording. Older agents would accept invalid values of
@@ -192,8 +192,8 @@ func (s *Service) CompareCamera(c *gin.Context, in *CameraSecrets) (web.Reply, e
 	if err != nil {
 		return web.Reply{}, err
 	}
-	if !s.cfg.Web.IsVouchedFor(c.Request) {
-		return web.Reply{}, wire.Errorf(wire.CodeForbidden, "compare a camera's secrets on an agent's own machine, or configure tokens and use an admin's")
+	if !web.CallerOf(c).IsVouchedFor(c.Request) {
+		return web.Reply{}, wire.Errorf(wire.CodeForbidden, "compare a camera's secrets on an agent's own machine, or use an admin's token from framedb token create")
 	}
 
 	stored, _ := s.cfg.Store.View().Camera(source)

@@ -1,6 +1,8 @@
 package resources
 
 import (
+	"slices"
+
 	"github.com/gin-gonic/gin"
 
 	"github.com/framedb/framedb/client/wire"
@@ -16,8 +18,10 @@ func (s *Service) ListInstances(c *gin.Context) (control.ViewQuery, error) {
 	if err := web.FirstError(err, web.CheckOptional("cluster", cluster), web.CheckOptional("node_tag", tag)); err != nil {
 		return nil, err
 	}
+	scope := web.ScopeOf(c)
 	return func(v *state.View) (any, error) {
-		memory, storage := instancesIn(v, cluster), v.PersistentInstances()
+		memory := slices.DeleteFunc(instancesIn(v, cluster), func(i *wire.Instance) bool { return scope.Instance(i.ID) != nil })
+		storage := allowedStorage(scope, v.PersistentInstances())
 		return web.Rows(func(yield func(any) bool) {
 			for _, i := range memory {
 				if (tag == "" || i.NodeTag == tag) && !yield(s.cfg.Control.Resolved(i)) {
@@ -31,6 +35,11 @@ func (s *Service) ListInstances(c *gin.Context) (control.ViewQuery, error) {
 			}
 		}), nil
 	}, nil
+}
+
+// allowedStorage removes the instances that a narrow token may not use from a list, in place.
+func allowedStorage(scope *web.Scope, list []*wire.PersistentInstance) []*wire.PersistentInstance {
+	return slices.DeleteFunc(list, func(p *wire.PersistentInstance) bool { return scope.Instance(p.ID) != nil })
 }
 
 func instancesIn(v *state.View, cluster wire.ClusterName) []*wire.Instance {

@@ -1,5 +1,5 @@
 // Package resources serves the v1 routes for what the store holds: clusters, instances,
-// storage, sources, nodes, Raft, credentials and events.
+// storage, sources, nodes, Raft, tokens, credentials and events.
 package resources
 
 import (
@@ -19,6 +19,7 @@ type Config struct {
 	Store    control.Store
 	Raft     Raft
 	Web      *web.Server
+	Tokens   *web.Tokens
 	Control  *control.Service
 	Planner  *placement.Planner
 	Stopping context.Context

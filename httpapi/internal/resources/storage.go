@@ -10,8 +10,11 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-func (s *Service) ListStorage(*gin.Context) (control.ViewQuery, error) {
-	return func(v *state.View) (any, error) { return web.RowsIn(v.PersistentInstances()), nil }, nil
+func (s *Service) ListStorage(c *gin.Context) (control.ViewQuery, error) {
+	scope := web.ScopeOf(c)
+	return func(v *state.View) (any, error) {
+		return web.RowsIn(allowedStorage(scope, v.PersistentInstances())), nil
+	}, nil
 }
 
 func (s *Service) GetStorage(c *gin.Context) (control.ViewQuery, error) {

@@ -52,12 +52,11 @@ func (c *call) addBucket(id wire.FrameDBID) error {
 	c.addsBucket = true
 
 	switch {
-	case c.cfg.Tokens == nil && !c.cfg.CreateBuckets:
-		return accessDenied.errorf("there is no bucket %.80q, and this agent has no tokens: "+
-			"set s3_create_buckets in its configuration, or run `framedb bucket create`", id)
 	case c.caller.Role < web.Admin:
-		return accessDenied.errorf("there is no bucket %.80q: creating one needs the role %s, and the token %q has the role %s",
-			id, web.Admin, c.caller.Name, c.caller.Role)
+		return accessDenied.errorf("there is no bucket %.80q: creating one needs the role %s, and %s", id, web.Admin, c.caller.Describe())
+	case !c.caller.IsVouchedFor(c.r):
+		return accessDenied.errorf("there is no bucket %.80q, and a caller on another machine needs an admin's token to create one: "+
+			"sign with such a token, or run `framedb bucket create`", id)
 	case strings.EqualFold(c.r.Header.Get("X-Amz-Bucket-Object-Lock-Enabled"), "true"):
 		return notImplemented.errorf("FrameDB does not support object locks: create the bucket without them")
 	}

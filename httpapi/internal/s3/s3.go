@@ -36,10 +36,7 @@ type Config struct {
 	Domains []string
 	// Origins are the web origins whose pages may use the endpoint, or "*".
 	Origins []string
-	// Tokens is nil if any signature or none is accepted.
-	Tokens *web.Tokens
-	// CreateBuckets lets anyone create buckets if Tokens is nil. With tokens, admins may.
-	CreateBuckets bool
+	Tokens  *web.Tokens
 	// Web has the REST API's metrics, audit log and checks.
 	Web     *web.Server
 	Control *control.Service
@@ -124,7 +121,7 @@ func (c *call) run() (err error) {
 	case c.op == nil:
 		return notImplemented.errorf("FrameDB does not support this %.16s call", c.r.Method)
 	case c.caller.Role < c.op.role():
-		return accessDenied.errorf("%s needs the role %s, and the token %q has the role %s", c.op.name, c.op.role(), c.caller.Name, c.caller.Role)
+		return accessDenied.errorf("%s needs the role %s, and %s", c.op.name, c.op.role(), c.caller.Describe())
 	}
 	if err := cmp.Or(c.op.checkSupported(c.r.Header, c.query), c.cfg.Web.CheckReady()); err != nil {
 		return err
@@ -170,37 +167,6 @@ func (c *call) put(store *objects.Store, key objects.Key, body io.Reader, opts o
 	return store.Put(c.ctx, key, room.Reader(body), opts)
 }
 
-// authenticate sets the caller. Without tokens, it only keeps other web sites from using the
-// endpoint through a visitor's browser; with tokens, the signature does that.
-func (c *call) authenticate(at level, fromAllowedPage bool) error {
-	if c.cfg.Tokens == nil {
-		if c.caller.Role = web.Admin; fromAllowedPage {
-			return nil
-		}
-		return c.cfg.Web.CheckBrowser(c.r, c.bucketInHost || c.isEndpoint(c.r.Host))
-	}
-	if isPresignedV2(c.r.Header, c.query) {
-		return c.authenticateV2(at)
-	}
-	s, err := parseSignature(c.r.Header, c.query)
-	if err != nil {
-		return err
-	}
-	secret, caller, known := c.cfg.Tokens.Secret(s.accessKey)
-	if !known {
-		return unknownAccessKey()
-	}
-	if c.signatures, err = s.verify(c.r, c.query, secret, time.Now()); err != nil {
-		return err
-	}
-	c.caller = caller
-	return nil
-}
-
-func unknownAccessKey() error {
-	return invalidAccessKeyID.errorf("the access key is not the name of a token: ask your FrameDB operator for a valid one")
-}
-
 // takeHeadersFromQuery applies the headers that a presigned URL carries in its query.
 func (c *call) takeHeadersFromQuery() {
 	isV2 := isPresignedV2(c.r.Header, c.query)
@@ -217,7 +183,7 @@ func (c *call) takeHeadersFromQuery() {
 // audit logs a deletion, or the request for a new bucket. Requests without a valid signature are
 // left out, so that strangers cannot fill the disk.
 func (c *call) audit() {
-	if c.op == nil || !(c.op.deletes() || c.addsBucket) || c.caller.Role == 0 {
+	if c.op == nil || !(c.op.deletes() || c.addsBucket) || c.caller.Role == 0 || (c.caller.IsAnonymous && c.caller.Role < web.Writer) {
 		return
 	}
 	request := map[string]any{"s3": c.op.name}

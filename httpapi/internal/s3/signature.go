@@ -46,7 +46,7 @@ func parseSignature(h http.Header, query url.Values) (*signature, error) {
 	case header == "" && query.Get("X-Amz-Algorithm") == signatureAlgorithm:
 		return parsePresigned(query)
 	case header == "" && !query.Has("X-Amz-Algorithm"):
-		return nil, accessDenied.errorf("this agent requires a token: sign with the token's name as the access key and the token as the secret key")
+		return nil, accessDenied.errorf("this agent requires a token: %s", useToken)
 	}
 	return nil, invalidRequest.errorf("the request needs signature version 4 (%s): %s", signatureAlgorithm, useVersion4)
 }

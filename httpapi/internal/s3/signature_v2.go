@@ -36,26 +36,17 @@ func isPresignedV2(h http.Header, query url.Values) bool {
 	return query.Has("AWSAccessKeyId") && !query.Has("X-Amz-Algorithm") && h.Get("Authorization") == ""
 }
 
-// authenticateV2 sets the caller of a presigned URL.
-func (c *call) authenticateV2(at level) error {
+// readClaimV2 reads the signature of a presigned URL.
+func (c *call) readClaimV2(at level) (claim, error) {
 	hostBucket := ""
 	if c.bucketInHost {
 		hostBucket = c.bucket
 	}
 	p, err := parsePresignedV2(c.r, c.query, at, hostBucket)
 	if err != nil {
-		return err
+		return claim{}, err
 	}
-
-	secret, caller, known := c.cfg.Tokens.Secret(p.accessKey)
-	if !known {
-		return unknownAccessKey()
-	}
-	if err := p.verify(secret, time.Now()); err != nil {
-		return err
-	}
-	c.caller = caller
-	return nil
+	return claim{p.accessKey, func(secret string) error { return p.verify(secret, time.Now()) }}, nil
 }
 
 // isHeaderV2 reports whether version 2 signs the header with this name in lower case.

@@ -156,12 +156,10 @@ func TestCreateBucketRefusesWithoutAChange(t *testing.T) {
 		u.expect("404", "HEAD", target, "")
 	}
 
-	refuses(start(func(*httpapi.Config) {}), "AccessDenied", "s3_create_buckets", "/new", "")
-
-	writer := start(func(cfg *httpapi.Config) { cfg.Tokens, cfg.Agent.S3CreateBuckets = openTokens(t), true })
+	writer := start(func(cfg *httpapi.Config) { cfg.Tokens = openTokens(t) })
 	refuses(writer, "AccessDenied", "role admin", "/new", "")
 
-	u := start(func(cfg *httpapi.Config) { cfg.Agent.S3CreateBuckets = true })
+	u := start(func(*httpapi.Config) {})
 	refuses(u, "InvalidBucketName", "lower-case", "/my.bucket", "")
 	refuses(u, "MalformedXML", "to store an object", "/new", "the bytes of a file")
 	refuses(u, "NotImplemented", "locks", "/new", "", "X-Amz-Bucket-Object-Lock-Enabled: true")

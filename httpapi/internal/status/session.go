@@ -12,7 +12,7 @@ import (
 type session struct {
 	Node    wire.NodeName `json:"node"`
 	Version string        `json:"version"`
-	// Tokens is true if the agent requires API tokens. Otherwise every caller is an admin.
+	// Tokens is true if the caller has sent a token, or would need one over TCP.
 	Tokens bool `json:"tokens"`
 	// Name is the token's name, or empty if the caller needs no token.
 	Name string `json:"name,omitempty"`
@@ -28,15 +28,9 @@ type session struct {
 }
 
 func (s *Service) Session(c *gin.Context) (web.Reply, error) {
-	caller := web.Caller{Role: web.Admin}
-	if s.cfg.Tokens != nil {
-		var err error
-		if caller, err = s.cfg.Tokens.CallerOf(c.Request); err != nil {
-			return web.Reply{}, err
-		}
-	}
-
-	answer := session{Node: s.cfg.Node, Version: s.cfg.Version, Tokens: s.cfg.Tokens != nil, Name: caller.Name, Role: caller.Role.String(), S3URL: s.cfg.S3URL}
+	caller := web.CallerOf(c)
+	answer := session{Node: s.cfg.Node, Version: s.cfg.Version, Name: caller.Name, Role: caller.Role.String(), S3URL: s.cfg.S3URL}
+	answer.Tokens = c.GetHeader(web.Authorization) != "" || !s.cfg.Tokens.AdmitsWithoutToken()
 	answer.Personal = s.cfg.IsPersonal
 	if caller.Scope != nil {
 		answer.Sources = append([]string{}, caller.Scope.Sources()...)

@@ -1,7 +1,6 @@
 package web
 
 import (
-	"context"
 	"net/http"
 
 	"github.com/framedb/framedb/client/wire"
@@ -12,12 +11,9 @@ import (
 const agentName = "(agent)"
 
 // Forward names the caller of from in out, a request to another agent. That agent needs no token then, and
-// allows what the caller may do. t may be nil.
+// allows what the caller may do.
 func (t *Tokens) Forward(out, from *http.Request) {
-	caller := Caller{Role: Admin}
-	if t != nil {
-		caller, _ = t.CallerOf(from) // a caller whose token was just removed has no role
-	}
+	caller, _ := t.CallerOf(from) // a caller whose token was just removed has no role
 
 	named := peerauth.Caller{Name: caller.Name, Role: caller.Role.String()}
 	if s := caller.Scope; s != nil {
@@ -40,7 +36,7 @@ func agentGrant(r *http.Request) (g *grant, isFromAgent bool) {
 			caller.Scope = &Scope{sources: p.Sources, instances: p.Instances, groups: p.Groups}
 		}
 	}
-	return &grant{tokenLine: tokenLine{Caller: caller}, valid: context.Background()}, true
+	return grantFor(caller), true
 }
 
 // checkAgent guards the routes of [Route.OnlyForAgents].

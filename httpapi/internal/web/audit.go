@@ -27,22 +27,20 @@ type auditEntry struct {
 	Status  int            `json:"status"`
 }
 
-// Audited logs the requests of admin routes and all deletions. Requests without a
-// valid token are left out, so that strangers cannot fill the disk.
+// Audited logs the requests of admin routes and all deletions. The refused requests of
+// callers without a valid token are left out, so that strangers cannot fill the disk.
 func (s *Server) Audited(r Route, next gin.HandlerFunc) gin.HandlerFunc {
 	if s.cfg.AuditFile == "" || r.Role != Admin && r.Method != http.MethodDelete {
 		return next
 	}
 	return func(c *gin.Context) {
 		e := auditEntry{Time: time.Now().UTC(), Method: r.Method, Path: c.Request.URL.Path, From: c.Request.RemoteAddr}
-		if s.cfg.Tokens != nil {
-			caller, err := s.cfg.Tokens.authenticate(c.Request)
-			if err != nil {
-				next(c)
-				return
-			}
-			e.Token = caller.Name
+		caller, err := s.cfg.Tokens.CallerOf(c.Request)
+		if err != nil || (caller.IsAnonymous && caller.Role < r.Role) {
+			next(c)
+			return
 		}
+		e.Token = caller.Name
 		if p, local := c.Request.Context().Value(peerKey{}).(peer); local {
 			e.UID, e.From = &p.uid, ""
 		}
@@ -72,7 +70,7 @@ func auditedFields(body []byte) map[string]any {
 	for name, value := range fields {
 		kept[Clip(name)] = "(omitted)"
 		switch name {
-		case "name", "cluster", "framedb_id", "node_tag", "label", "to", "target", "draining", "replicas", "quorum", "backup", "max_memory",
+		case "name", "role", "cluster", "framedb_id", "node_tag", "label", "to", "target", "draining", "replicas", "quorum", "backup", "max_memory",
 			"clusterName", "clusterId", "clusterPrefix", "clusterList", "sourceId", "nodeTag", "nodeName", "framedb", "framedbName":
 			if len(value) <= maxAuditValue {
 				kept[name] = value

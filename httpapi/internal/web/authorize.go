@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"log/slog"
 	"net/http"
 
 	"github.com/gin-gonic/gin"
@@ -16,7 +17,7 @@ const grantKey = "grant"
 //
 // Errors: ErrUnauthorized, ErrForbidden.
 func (s *Server) authorize(c *gin.Context, r *Route) error {
-	if s.cfg.Tokens == nil || r.Role == Anyone {
+	if r.Role == Anyone {
 		return nil
 	}
 	g, err := s.cfg.Tokens.authenticate(c.Request)
@@ -25,8 +26,12 @@ func (s *Server) authorize(c *gin.Context, r *Route) error {
 	}
 	c.Set(grantKey, g)
 	switch {
+	case r.Role == 0:
+		return wire.Errorf(wire.CodeForbidden, "this route names no role, so it is closed")
+	case g.Role < r.Role && g.IsAnonymous:
+		return wire.Errorf(wire.CodeForbidden, "this needs a token with the role %s, and %s: %s", r.Role, g.Describe(), MakeToken)
 	case g.Role < r.Role && (g.Role != Consumer || !r.consumers):
-		return wire.Errorf(wire.CodeForbidden, "this needs the role %s, and the token %q has the role %s", r.Role, Clip(g.Name), g.Role)
+		return wire.Errorf(wire.CodeForbidden, "this needs the role %s, and %s", r.Role, g.Describe())
 	case g.Scope == nil:
 		return nil
 	case r.narrow == nil:
@@ -45,13 +50,14 @@ func grantOf(c *gin.Context) *grant {
 // ScopeOf returns the patterns of the request's token, or nil if it is not narrow.
 func ScopeOf(c *gin.Context) *Scope { return grantOf(c).Scope }
 
-// RoleOf returns the role of the request's token. Without tokens, each caller is an admin.
-func (s *Server) RoleOf(c *gin.Context) Role {
-	if s.cfg.Tokens == nil {
-		return Admin
-	}
-	return grantOf(c).Role
-}
+// CallerOf returns the admitted caller. It is zero on a route for anyone.
+func CallerOf(c *gin.Context) Caller { return grantOf(c).Caller }
+
+// RoleOf returns the role of the admitted caller.
+func (s *Server) RoleOf(c *gin.Context) Role { return grantOf(c).Role }
+
+// tokenAttr returns the name of the request's token as a log attribute.
+func tokenAttr(c *gin.Context) slog.Attr { return slog.String("token", grantOf(c).Name) }
 
 // Revoked returns a context that ends when the request's token is removed, loses its role or
 // gets other patterns. Its cause is the error for the client. A handler whose request has no
@@ -60,13 +66,6 @@ func Revoked(c *gin.Context) context.Context { return grantOf(c).valid }
 
 // IsNarrow reports whether r carries a narrow token. It is for routes that need no token.
 func (s *Server) IsNarrow(r *http.Request) bool {
-	if s.cfg.Tokens == nil {
-		return false
-	}
 	caller, _ := s.cfg.Tokens.CallerOf(r)
 	return caller.Scope != nil
-}
-
-func errRevoked() error {
-	return wire.Errorf(wire.CodeUnauthorized, "the token is unknown or revoked: ask your FrameDB operator for a valid one")
 }

@@ -52,7 +52,7 @@ func (s *Server) CallsOf(c *gin.Context, r Route) *Calls {
 
 	return &Calls{
 		server: s, route: r, metrics: s.metrics.forRoute(r.Method, r.Path),
-		id: wire.FrameDBID(c.Param("framedb_id")), token: s.cfg.Tokens.logAttr(c.Request),
+		id: wire.FrameDBID(c.Param("framedb_id")), token: tokenAttr(c),
 	}
 }
 

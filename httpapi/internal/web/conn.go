@@ -4,7 +4,11 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"os"
+	"sync"
 	"time"
+
+	"github.com/framedb/framedb/httpapi/internal/connowner"
 )
 
 // peerTimeout is how long a watched peer may answer nothing. Data that is sent just before the
@@ -13,6 +17,9 @@ const peerTimeout = 7 * time.Second
 
 type socketKey struct{}
 
+// ownConnectionKey has a function that reports whether the agent's user owns the other end of a TCP connection.
+type ownConnectionKey struct{}
+
 // WithConn records what handlers need to know about a connection. It looks through wrappers
 // that have the method NetConn.
 func WithConn(ctx context.Context, c net.Conn) context.Context {
@@ -20,7 +27,11 @@ func WithConn(ctx context.Context, c net.Conn) context.Context {
 	case interface{ NetConn() net.Conn }:
 		return WithConn(ctx, c.NetConn())
 	case *net.TCPConn:
-		return context.WithValue(ctx, socketKey{}, c)
+		isOwn := sync.OnceValue(func() bool { // only a dev agent asks
+			uid, err := connowner.Of(c)
+			return err == nil && int(uid) == os.Getuid()
+		})
+		return context.WithValue(context.WithValue(ctx, ownConnectionKey{}, isOwn), socketKey{}, c)
 	case *net.UnixConn:
 		ctx = context.WithValue(ctx, socketKey{}, c)
 		if uid, err := peerUID(c); err == nil {

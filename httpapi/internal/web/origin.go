@@ -29,10 +29,10 @@ func (s *Server) checkBrowser(r *http.Request) error {
 	return wire.Errorf(wire.CodeForbidden, "browsers may not use the host name %q: add it to page_host in the agent's configuration, or open the agent by its IP address, as localhost or as %q", Clip(Hostname(r.Host)), s.cfg.Node)
 }
 
-// trustsMachine reports whether r needs no token, and has come through loopback or the unix socket. Being on
+// trustsMachine reports whether r may need no token, and has come through loopback or the unix socket. Being on
 // this machine is then all that a caller proves, and any page in a browser there proves it too.
 func (s *Server) trustsMachine(r *http.Request) bool {
-	if s.cfg.Tokens != nil {
+	if !s.cfg.Tokens.AdmitsWithoutToken() {
 		return Trusted(r)
 	}
 

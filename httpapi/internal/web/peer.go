@@ -40,10 +40,14 @@ func Trusted(r *http.Request) bool {
 	return ok && (p.uid == 0 || int(p.uid) == os.Getuid())
 }
 
-// IsVouchedFor reports whether r has passed a check of its token, or else comes from this
-// machine.
-func (s *Server) IsVouchedFor(r *http.Request) bool {
-	if s.cfg.Tokens != nil || OnSocket(r) {
+func isOwnUserOnSocket(r *http.Request) bool {
+	p, ok := r.Context().Value(peerKey{}).(peer)
+	return ok && int(p.uid) == os.Getuid()
+}
+
+// IsVouchedFor reports whether the caller of r has proved who it is, or else is on this machine.
+func (c Caller) IsVouchedFor(r *http.Request) bool {
+	if !c.IsAnonymous || OnSocket(r) {
 		return true
 	}
 	from, err := netip.ParseAddrPort(r.RemoteAddr)

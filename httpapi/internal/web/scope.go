@@ -16,7 +16,22 @@ import (
 
 // Scope holds the patterns of a narrow token. A nil *Scope allows everything. Its methods
 // return ErrForbidden for a name outside the patterns.
-type Scope struct{ sources, instances, groups []string }
+type Scope struct {
+	sources, instances, groups []string
+	// setOf returns the set of an instance, or "". It is nil if sets are unknown.
+	setOf func(wire.FrameDBID) wire.FrameDBID
+}
+
+// withSets returns a copy of s whose patterns cover the members of the sets that they match.
+func (s *Scope) withSets(setOf func(wire.FrameDBID) wire.FrameDBID) *Scope {
+	if s == nil {
+		return nil
+	}
+
+	copied := *s
+	copied.setOf = setOf
+	return &copied
+}
 
 // parseScope reads the words after a narrow token. It returns what is wrong and how to fix
 // it, without quoting a word: any of them may be a misplaced token.
@@ -125,7 +140,7 @@ func (s *Scope) Sources() []string { return s.sources }
 // Instances returns the token's patterns of instances.
 func (s *Scope) Instances() []string { return s.instances }
 
-// Instance checks an instance whose objects are used. A member counts as its cluster.
+// Instance checks an instance whose objects are used. A member counts as its cluster, and as its set.
 func (s *Scope) Instance(id wire.FrameDBID) error {
 	if s == nil {
 		return nil
@@ -133,7 +148,14 @@ func (s *Scope) Instance(id wire.FrameDBID) error {
 	if cluster, _, member := id.SplitMember(); member {
 		id = wire.FrameDBID(cluster)
 	}
-	return checkCovered("instances", s.instances, string(id))
+
+	err := checkCovered("instances", s.instances, string(id))
+	if err != nil && s.setOf != nil {
+		if set := s.setOf(id); set != "" && covers(s.instances, string(set)) {
+			return nil
+		}
+	}
+	return err
 }
 
 // Key checks the source of an object that belongs to one, such as a frame or a segment of a recording.

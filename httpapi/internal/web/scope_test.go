@@ -6,7 +6,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -22,7 +21,7 @@ func openNarrow(t *testing.T, text string) (*Tokens, error) {
 			t.Fatal(err)
 		}
 	}
-	return OpenTokens(wide, narrow, slog.New(slog.DiscardHandler))
+	return OpenTokens(Policy{File: wide, NarrowFile: narrow}, slog.New(slog.DiscardHandler))
 }
 
 func TestNarrowFileRefusesMistakes(t *testing.T) {
@@ -50,25 +49,6 @@ func TestNarrowFileRefusesMistakes(t *testing.T) {
 	if _, err := openNarrow(t, ""); err != nil {
 		t.Errorf("the last narrow token cannot be removed: %v", err)
 	}
-}
-
-// An older agent would answer a narrow token with 403, after which no other token is tried.
-func TestAgentOffersOnlyWideTokensEvenAfterAMistake(t *testing.T) {
-	tokens, err := openNarrow(t, "gate writer "+secret+" sources=gate")
-	if err != nil {
-		t.Fatal(err)
-	}
-	check := func(when string) {
-		if got := tokens.now.Load().offered; !slices.Equal(got, []string{"Bearer the-secret-of-an-admin"}) {
-			t.Errorf("%s, the agent offers %q", when, got)
-		}
-	}
-	check("at the start")
-	if err := os.WriteFile(tokens.file, []byte("ada admn the-secret-of-an-admin"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	tokens.Reload()
-	check("after a mistake in the file")
 }
 
 func TestScopeFindsTheSourceOfAKey(t *testing.T) {

@@ -90,7 +90,7 @@ func (s *Server) logAccess(c *gin.Context, path string, elapsed time.Duration) {
 	log := s.cfg.Logger
 	if ctx := c.Request.Context(); log.Enabled(ctx, slog.LevelDebug) {
 		log.LogAttrs(ctx, slog.LevelDebug, "request", slog.String("method", c.Request.Method), slog.String("route", path),
-			slog.Int("status", c.Writer.Status()), slog.Duration("took", elapsed), slog.String("from", c.Request.RemoteAddr), s.cfg.Tokens.logAttr(c.Request))
+			slog.Int("status", c.Writer.Status()), slog.Duration("took", elapsed), slog.String("from", c.Request.RemoteAddr), tokenAttr(c))
 	}
 }
 

@@ -2,11 +2,12 @@ package web
 
 import (
 	"context"
+	"crypto/rand"
 	"crypto/sha256"
 	"log/slog"
 	"maps"
-	"net/http"
-	"strings"
+	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -49,20 +50,39 @@ const (
 	minToken = 16
 )
 
-// Tokens holds the API tokens from a file, and the narrow ones from another. It looks them up by their hashes.
-type Tokens struct {
-	file       string
-	narrowFile string // empty for none
-	log        *slog.Logger
-	now        atomic.Pointer[callers]
+// Policy says where the files of tokens are, and who needs no token.
+type Policy struct {
+	File, NarrowFile string // empty for none
+	// Anonymous is the role of a caller who proves nothing. 0 refuses that caller.
+	Anonymous Role
+	// AdmitsOwnUser makes the agent's user an admin on loopback.
+	AdmitsOwnUser bool
 }
 
-// callers holds the tokens of the last valid file.
+// Tokens decides who a caller is. It holds the tokens of the files and of the store, and looks them up by their hashes.
+type Tokens struct {
+	policy   Policy
+	log      *slog.Logger
+	loginKey string // signs the logins of callers without a token
+	now      atomic.Pointer[callers]
+
+	store    atomic.Pointer[TokenStore]
+	hasStore chan struct{} // closed once store is set
+
+	mu      sync.Mutex             // held while now is replaced
+	inFiles []tokenLine            // guarded by mu: as of the last valid files
+	stored  []*wire.TokenWithValue // guarded by mu
+}
+
+// callers holds the valid tokens.
 type callers struct {
-	known map[[sha256.Size]byte]*grant
+	known grants
 	// failure is why the latest reload failed, or "".
 	failure string
 }
+
+// grants has the valid tokens by their hashes.
+type grants map[[sha256.Size]byte]*grant
 
 // grant is a valid token.
 type grant struct {
@@ -72,60 +92,79 @@ type grant struct {
 	revoke context.CancelCauseFunc
 }
 
-// Caller is who sent a request.
-type Caller struct {
-	Name string // of the token
-	Role Role
-	// Scope is nil unless the token is narrow.
-	Scope *Scope
+// ParseAnonymousRole reads the setting anonymous_role. It returns 0 for none.
+//
+// Errors: ErrInvalidArgument.
+func ParseAnonymousRole(name string) (Role, error) {
+	role := roleNames[name]
+	if role < Reader && name != "" && name != "none" {
+		return 0, wire.Errorf(wire.CodeInvalidArgument, "%q is not a role for callers without a token: give none, reader, writer or admin", Clip(name))
+	}
+	return role, nil
 }
 
-// OpenTokens is httpapi.OpenNarrowTokens.
-func OpenTokens(file, narrowFile string, log *slog.Logger) (*Tokens, error) {
-	if file == "" && narrowFile != "" {
-		return nil, wire.Errorf(wire.CodeInvalidArgument, "without api_tokens_file anyone may do anything: set it too")
-	}
-	if file == "" {
-		return nil, nil
-	}
+// OpenTokens reads the files of a policy. A nil log is silent.
+//
+// Errors: ErrInvalidArgument.
+func OpenTokens(policy Policy, log *slog.Logger) (*Tokens, error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
 
-	t := &Tokens{file: file, narrowFile: narrowFile, log: log}
+	t := &Tokens{policy: policy, log: log, loginKey: rand.Text(), hasStore: make(chan struct{})}
 	lines, err := t.read()
 	if err != nil {
 		return nil, wire.Errorf(wire.CodeInvalidArgument, "%v", err)
 	}
 	t.warnOfMistakes(lines)
-	t.now.Store(&callers{known: grantsOf(lines, nil)})
+	t.inFiles = lines
+	t.now.Store(&callers{known: t.grantsOf(lines, nil)})
 	return t, nil
 }
 
-// Follow reloads the file periodically until ctx ends.
+// Follow applies the changes of the files and of the store until ctx ends.
 func (t *Tokens) Follow(ctx context.Context) {
+	var follower sync.WaitGroup
+	defer follower.Wait()
+	follower.Go(func() { t.followStore(ctx) })
+
 	for retry.Sleep(ctx, tokensCheck) {
 		t.Reload()
 	}
 }
 
-// Reload reads the file. If that fails, the previous tokens stay valid.
+// Reload reads the files. If that fails, their previous tokens stay valid.
 func (t *Tokens) Reload() {
-	before, now := t.now.Load(), &callers{}
 	lines, err := t.read()
-	if err != nil {
-		now.known, now.failure = before.known, err.Error()
-	} else {
-		now.known = grantsOf(lines, before.known)
-	}
-	if now.failure != "" && now.failure != before.failure {
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	switch {
+	case err != nil && err.Error() != t.Failure():
 		t.log.Error("cannot reload api_tokens_file; keeping the previous tokens", "err", err)
-	}
-	if !maps.EqualFunc(now.known, before.known, func(a, b *grant) bool { return a.Name == b.Name && a.Role == b.Role && a.Scope.equal(b.Scope) }) {
-		t.log.Info("API tokens changed", "tokens", len(now.known))
+		t.publishLocked(err.Error())
+	case err != nil:
+	case !slices.EqualFunc(lines, t.inFiles, tokenLine.equal):
 		t.warnOfMistakes(lines)
+		t.inFiles = lines
+		t.publishLocked("")
+	case t.Failure() != "":
+		t.publishLocked("")
+	}
+}
+
+// publishLocked makes the tokens of the files and of the store the valid ones, and revokes the others.
+func (t *Tokens) publishLocked(failure string) {
+	before := t.now.Load()
+	lines := slices.Concat(t.inFiles, t.storedLinesLocked())
+	now := &callers{known: t.grantsOf(lines, before.known), failure: failure}
+
+	if !maps.EqualFunc(now.known, before.known, func(a, b *grant) bool { return a.equal(b.tokenLine) }) {
+		t.log.Info("API tokens changed", "tokens", len(now.known))
 	}
 	t.now.Store(now)
+
 	for hash, g := range before.known {
 		if next := now.known[hash]; next == nil || next.valid != g.valid {
 			g.revoke(errRevoked())
@@ -135,24 +174,26 @@ func (t *Tokens) Reload() {
 
 // Failure returns why the latest reload failed, or "".
 func (t *Tokens) Failure() string {
-	if t == nil {
-		return ""
-	}
 	return t.now.Load().failure
 }
 
-// tokenLine is one token of the file.
+// tokenLine is one token of a file or of the store.
 type tokenLine struct {
 	Caller
 	token string
 }
 
+func (l tokenLine) equal(other tokenLine) bool {
+	return l.token == other.token && l.Name == other.Name && l.Role == other.Role && l.Scope.equal(other.Scope)
+}
+
 // grantsOf indexes the tokens by their hashes. A token that may still do all that it could
 // before keeps its context.
-func grantsOf(lines []tokenLine, before map[[sha256.Size]byte]*grant) map[[sha256.Size]byte]*grant {
-	known := make(map[[sha256.Size]byte]*grant, len(lines))
+func (t *Tokens) grantsOf(lines []tokenLine, before grants) grants {
+	known := make(grants, len(lines))
 	for _, l := range lines {
 		hash := sha256.Sum256([]byte(l.token))
+		l.Scope = l.Scope.withSets(t.setOf)
 		g := &grant{tokenLine: l}
 		if previous := before[hash]; previous != nil && l.Scope.equal(previous.Scope) && l.Role.includes(previous.Role) {
 			g.valid, g.revoke = previous.valid, previous.revoke
@@ -167,55 +208,31 @@ func grantsOf(lines []tokenLine, before map[[sha256.Size]byte]*grant) map[[sha25
 // Secret returns the token with a name, for protocols that sign requests with it. The
 // protocol must check the Scope of a narrow token.
 func (t *Tokens) Secret(name string) (secret string, caller Caller, found bool) {
-	for _, g := range t.now.Load().known {
-		if g.Name == name {
-			return g.token, g.Caller, true
-		}
+	if g := t.named(name); g != nil {
+		return g.token, g.Caller, true
 	}
 	return "", Caller{}, false
 }
 
-// Authorization is the header that a token comes in, as "Bearer TOKEN".
-const Authorization = "Authorization"
-
-// CallerOf authenticates a request. On the unix socket, root and the agent's user need no
-// token, but a token that they send is used.
-//
-// Errors: ErrUnauthorized.
-func (t *Tokens) CallerOf(r *http.Request) (Caller, error) {
-	g, err := t.authenticate(r)
-	if err != nil {
-		return Caller{}, err
-	}
-	return g.Caller, nil
-}
-
-func (t *Tokens) authenticate(r *http.Request) (*grant, error) {
-	if g, isFromAgent := agentGrant(r); isFromAgent {
-		return g, nil
-	}
-
-	given := r.Header[Authorization]
-	if len(given) == 0 {
-		if Trusted(r) {
-			return &grant{tokenLine: tokenLine{Caller: Caller{Role: Admin}}, valid: context.Background()}, nil
+// named returns the token with a name, or nil.
+func (t *Tokens) named(name string) *grant {
+	return t.lookUp(func(known grants) *grant {
+		for _, g := range known {
+			if g.Name == name {
+				return g
+			}
 		}
-		return nil, wire.Errorf(wire.CodeUnauthorized, "this agent requires a token: send the header Authorization: Bearer TOKEN; "+
-			"framedb and Go programs take it from the file that FRAMEDB_TOKEN_FILE names")
-	}
-	scheme, token, _ := strings.Cut(given[0], " ")
-	g := t.now.Load().known[sha256.Sum256([]byte(token))]
-	if g == nil || !strings.EqualFold(scheme, "Bearer") {
-		return nil, errRevoked()
-	}
-	return g, nil
+		return nil
+	})
 }
 
-// logAttr returns the name of the request's token as a log attribute.
-func (t *Tokens) logAttr(r *http.Request) slog.Attr {
-	if t == nil {
-		return slog.Attr{}
+// lookUp searches the valid tokens. After a miss it reads the store, which it may not have read since the
+// agent became ready. It does not ask the leader.
+func (t *Tokens) lookUp(search func(grants) *grant) *grant {
+	if g := search(t.now.Load().known); g != nil {
+		return g
 	}
-	caller, _ := t.CallerOf(r)
-	return slog.String("token", caller.Name)
+
+	t.ReadStore()
+	return search(t.now.Load().known)
 }

@@ -9,16 +9,18 @@ import (
 )
 
 // read returns the tokens of both files.
-func (t *Tokens) read() ([]tokenLine, error) {
+func (t *Tokens) read() (lines []tokenLine, err error) {
 	seen := map[string]string{}
-	lines, err := readTokens(t.file, false, seen)
-	if err != nil || t.narrowFile == "" {
+	if t.policy.File != "" {
+		lines, err = readTokens(t.policy.File, false, seen)
+	}
+	if err != nil || t.policy.NarrowFile == "" {
 		return lines, err
 	}
 	for word, place := range seen {
-		seen[word] = place + " of " + t.file
+		seen[word] = place + " of " + t.policy.File
 	}
-	narrow, err := readTokens(t.narrowFile, true, seen)
+	narrow, err := readTokens(t.policy.NarrowFile, true, seen)
 	return append(lines, narrow...), err
 }
 
@@ -45,7 +47,7 @@ func readTokens(file string, narrow bool, seen map[string]string) ([]tokenLine, 
 		}
 		place := fmt.Sprint("line ", i+1)
 		seen[words[0]], seen[words[2]] = place, place
-		lines = append(lines, tokenLine{Caller{words[0], roleNames[words[1]], scope}, words[2]})
+		lines = append(lines, tokenLine{Caller{Name: words[0], Role: roleNames[words[1]], Scope: scope}, words[2]})
 	}
 	if len(lines) == 0 && !narrow {
 		return nil, fmt.Errorf("%s: the file has no token: give one on each line, as NAME ROLE TOKEN", file)
@@ -68,7 +70,7 @@ func checkToken(words []string, narrow bool, seen map[string]string) string {
 		return "the second word is not a role: give reader, writer or admin; a consumer belongs in narrow_tokens_file"
 	case len(words[2]) < minToken:
 		return fmt.Sprintf("the token is shorter than %d bytes: %s", minToken, another)
-	case strings.ContainsFunc(words[2], func(r rune) bool { return r <= ' ' || r > '~' }):
+	case !isVisibleASCII(words[2]):
 		return "the token is not visible ASCII: " + another
 	case narrow && isScopeWord(words[2]):
 		return "the token is missing: give it before the patterns"
@@ -103,6 +105,10 @@ func warnOfUnmatchable(log *slog.Logger, token, list string, patterns []string, 
 				"token", token, "list", list, "position", i+1)
 		}
 	}
+}
+
+func isVisibleASCII(word string) bool {
+	return !strings.ContainsFunc(word, func(r rune) bool { return r <= ' ' || r > '~' })
 }
 
 func isQuoted(word string) bool {

@@ -16,7 +16,7 @@ func TestTokenInQuotesStaysValidWithAWarning(t *testing.T) {
 	}
 
 	var log strings.Builder
-	tokens, err := OpenTokens(file, "", slog.New(slog.NewTextHandler(&log, nil)))
+	tokens, err := OpenTokens(Policy{File: file}, slog.New(slog.NewTextHandler(&log, nil)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,12 +49,12 @@ func TestPatternThatMatchesNoNameGetsAWarning(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(tokens.narrowFile, []byte("bob reader "+secret+" "+words), 0o600); err != nil {
+		if err := os.WriteFile(tokens.policy.NarrowFile, []byte("bob reader "+secret+" "+words), 0o600); err != nil {
 			t.Fatal(err)
 		}
 
 		var atStart, atReload strings.Builder
-		if _, err := OpenTokens(tokens.file, tokens.narrowFile, slog.New(slog.NewTextHandler(&atStart, nil))); err != nil {
+		if _, err := OpenTokens(tokens.policy, slog.New(slog.NewTextHandler(&atStart, nil))); err != nil {
 			t.Fatalf("%s: %v", words, err)
 		}
 		tokens.log = slog.New(slog.NewTextHandler(&atReload, nil))

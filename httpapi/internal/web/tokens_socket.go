@@ -1,7 +1,6 @@
 package web
 
 import (
-	"crypto/sha256"
 	"net"
 	"os"
 
@@ -14,17 +13,20 @@ import (
 //
 // Errors: ErrUnauthorized (missing or unknown token), ErrForbidden (a narrow token).
 func (t *Tokens) Admit(from *net.UnixConn, token string) (mayWrite bool, err error) {
-	if t == nil {
-		return true, nil
-	}
 	if token == "" {
 		if uid, err := peerUID(from); err == nil && (uid == 0 || int(uid) == os.Getuid()) {
 			return true, nil
 		}
+		if t.policy.Anonymous == 0 {
+			return false, errNoToken()
+		}
+		return t.policy.Anonymous >= Writer, nil
 	}
-	granted, known := t.now.Load().known[sha256.Sum256([]byte(token))]
-	if !known {
-		return false, wire.Errorf(wire.CodeUnauthorized, "this agent requires a valid token: set FRAMEDB_TOKEN_FILE to the file that holds it")
+
+	// This runs for each frame, so it does not ask the leader. The program's requests to the API have done that.
+	granted := t.find(token)
+	if granted == nil {
+		return false, errRevoked()
 	}
 	if granted.Scope != nil {
 		return false, wire.Errorf(wire.CodeForbidden, "a narrow token gets copies, because shared memory shows the frames of all sources")

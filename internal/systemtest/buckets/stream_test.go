@@ -54,7 +54,7 @@ func haltStreams(t *testing.T, a *agenttest.Agent, passed int64) (addr string, c
 func TestObjectPutOfAFolderFailsWithItsAgentAndIsCompletedLater(t *testing.T) {
 	t.Parallel()
 	const count, size = 400, 1000
-	a := agenttest.Start(t)
+	a := agenttest.Start(t, agenttest.AnonymousAdmin) // for the proxy
 	a.Framedb("bucket create corpus", 0)
 
 	files := t.TempDir()

@@ -35,7 +35,7 @@ func startSharedBucket(t *testing.T) *agenttest.Agent {
 		t.Skip("only root can change the user, and mount")
 	}
 
-	a := startBucket(t)
+	a := startBucket(t, agenttest.AnonymousAdmin)
 	a.Framedb("object cp corpus/docs/a corpus/docs/b", 0)
 	agenttest.Must(t, os.Chmod(a.Dir, 0o755))
 	return a

@@ -26,9 +26,9 @@ type worker struct {
 	output agenttest.Log
 }
 
-func startBucket(t *testing.T) *agenttest.Agent {
+func startBucket(t *testing.T, env ...string) *agenttest.Agent {
 	t.Parallel()
-	a := agenttest.Start(t)
+	a := agenttest.Start(t, env...)
 	a.Framedb("bucket create corpus", 0)
 	a.Framedb("object put corpus/docs/a "+agenttest.File(t, strings.Repeat("large ", 40_000)), 0)
 	return a

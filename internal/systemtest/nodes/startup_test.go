@@ -82,14 +82,13 @@ func loggedComponents(p *agenttest.Agent, msg string) []string {
 	return parts
 }
 
-func TestDevAgentWarnsWhenExposed(t *testing.T) {
+func TestAgentWarnsOfAnAnonymousRole(t *testing.T) {
 	t.Parallel()
-	for listen, warns := range map[string]bool{"0.0.0.0:0": true, "127.0.0.2:0": false} {
-		p := agenttest.New(t)
-		p.StartReady("--listen", listen)
+	for role, warns := range map[string]bool{"admin": true, "none": false} {
+		p := agenttest.Start(t, "FRAMEDB_ANONYMOUS_ROLE="+role)
 		p.MustStop()
-		if warned := strings.Contains(p.Log.All(), "without tokens"); warned != warns {
-			t.Errorf("%s: warned %v, want %v", listen, warned, warns)
+		if warned := strings.Contains(p.Log.All(), "without a token"); warned != warns {
+			t.Errorf("%s: warned %v, want %v", role, warned, warns)
 		}
 	}
 }

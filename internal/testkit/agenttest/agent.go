@@ -26,6 +26,8 @@ const (
 	DebugLog = "FRAMEDB_LOG_LEVEL=debug"
 	// QuickSpill lets frames go to the spool after a short outage, so that a test's faults reach it.
 	QuickSpill = "FRAMEDB_INGEST_SPILL_AFTER=100ms"
+	// AnonymousAdmin admits each caller without a token, also other users and those behind a proxy.
+	AnonymousAdmin = "FRAMEDB_ANONYMOUS_ROLE=admin"
 	// WithoutMariaDB hides MariaDB, so the new buckets of a single agent get SQLite.
 	WithoutMariaDB = "FRAMEDB_MARIADBD=/nonexistent/mariadbd"
 )
@@ -144,7 +146,7 @@ func (a *Agent) Start(flags ...string) error {
 	cmd := exec.Command(line[0], line[1:]...)
 
 	defaults := []string{"FRAMEDB_REDIS_PORT=0", "FRAMEDB_LOG_LEVEL=info", "FRAMEDB_GOSSIP_BIND=" + a.Gossip(), "FRAMEDB_RAFT_BIND=" + a.Raft()}
-	cmd.Env = slices.Concat(Environ(), defaults, a.deployment.settingsOf(a), a.Env)
+	cmd.Env = slices.Concat(Environ(), defaults, a.anonymousRole(), a.deployment.settingsOf(a), a.Env)
 
 	a.readiness = &readyWatch{log: &a.Log}
 	cmd.Stderr = a.readiness
@@ -156,6 +158,20 @@ func (a *Agent) Start(flags ...string) error {
 
 	a.cmd = cmd
 	return nil
+}
+
+// anonymousRole admits the test to a dev agent that cannot know it as its own user on loopback. A test that
+// sets a file of tokens has access as its subject. Releases know no such setting, and admit everyone.
+func (a *Agent) anonymousRole() []string {
+	isOwnUser := net.ParseIP(a.Host).IsLoopback() && a.Attr.Credential == nil
+	hasTokens := slices.ContainsFunc(slices.Concat(a.deployment.Env, a.Env), func(entry string) bool {
+		return strings.HasPrefix(entry, "FRAMEDB_API_TOKENS_FILE=")
+	})
+
+	if isOwnUser || hasTokens || a.Binary != Binary() {
+		return nil
+	}
+	return []string{AnonymousAdmin}
 }
 
 // WaitReady waits until the agent has logged that it is ready. It sends no request.

@@ -11,7 +11,6 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/sharedmem"
-	"github.com/framedb/framedb/client/token"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/framewrite"
 	"github.com/framedb/framedb/internal/frames/metadata"
@@ -64,7 +63,7 @@ func openFrames(ctx context.Context, s *command.Session, m wire.Mapping) (frameS
 func sharedMemory(ctx context.Context, s *command.Session) *sharedmem.Client {
 	addr, _ := s.Client.Addr(ctx)
 	socket, isLocal := strings.CutPrefix(addr, "unix://")
-	tokenFile, err := token.Open(os.Getenv(client.EnvTokenFile))
+	tokenFile, err := s.Token()
 	if !isLocal || !sharedmem.Supported || err != nil {
 		return nil
 	}

@@ -17,7 +17,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/token"
 	"github.com/framedb/framedb/internal/disk/destination"
+	"github.com/framedb/framedb/internal/text/agentaddr"
 	"github.com/framedb/framedb/internal/text/shell"
 )
 
@@ -68,6 +70,15 @@ func (a *App) Config() client.Config {
 		cfg.Addrs = strings.Split(addr, ",")
 	}
 	return cfg
+}
+
+// Token returns the token that the client sends, or nil.
+func (a *App) Token() (*token.File, error) {
+	_, inAddress, err := agentaddr.Split(strings.Split(cmp.Or(a.ChosenAddr, a.namedAddr()), ","))
+	if err != nil || inAddress != "" {
+		return token.Fixed(inAddress), err
+	}
+	return token.Open(os.Getenv(client.EnvTokenFile))
 }
 
 // Session is one run of a command that talks to an agent.
@@ -133,7 +144,7 @@ func (a *App) CommandLine() string {
 	if a.Addr == "" {
 		return shell.Quote(a.Program)
 	}
-	return shell.Join(a.Program, "--addr", a.Addr)
+	return shell.Join(a.Program, "--addr", agentaddr.Printable(a.Addr))
 }
 
 func (a *App) JSON() bool { return a.Output == FormatJSON }

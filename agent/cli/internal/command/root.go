@@ -49,8 +49,8 @@ see framedb.job with fps, and framedb.consume.
 
 The agent is found by --addr, else ` + client.EnvAddr + `, else its unix socket on this
 machine, else ` + client.DefaultAddr + `. If agents use TLS, ` + client.EnvCACert + `
-names the PEM file of their certificate authority. If they require a token,
-` + client.EnvTokenFile + ` names the file that holds it.
+names the PEM file of their certificate authority. ` + client.EnvTokenFile + ` names the
+file with your token, which framedb token create prints.
 
 Exit codes:
   0  success
@@ -117,7 +117,7 @@ func groupByTask(root *cobra.Command) {
 		{"Process files:", "job"},
 		{"Process and record cameras:", "camera consume group recording ingest"},
 		{"See what happens:", "open status doctor events demo"},
-		{"Run a deployment:", "agent backup node raft export apply certs deploy"},
+		{"Run a deployment:", "agent token backup node raft export apply certs deploy"},
 		{"About this program:", "help completion version"},
 		{"Lower-level commands:", "frame lease resolve"},
 	} {

@@ -1,0 +1,91 @@
+package connowner
+
+import (
+	"encoding/binary"
+
+	"golang.org/x/sys/unix"
+)
+
+// socketID is the kernel's inet_diag_sockid. Its ports and addresses are big endian.
+type socketID struct {
+	SourcePort, DestinationPort [2]byte
+	Source, Destination         [16]byte
+	Interface                   uint32
+	Cookie                      [2]uint32
+}
+
+// diagRequest is a netlink header and the kernel's inet_diag_req_v2.
+type diagRequest struct {
+	Header                          unix.NlMsghdr
+	Family, Protocol, Extensions, _ uint8
+	States                          uint32
+	ID                              socketID
+}
+
+// diagResponse is a netlink header and the kernel's inet_diag_msg.
+type diagResponse struct {
+	Header                            unix.NlMsghdr
+	Family, State, Timer, Retransmits uint8
+	ID                                socketID
+	Expires, ReadQueue, WriteQueue    uint32
+	UID, Inode                        uint32
+}
+
+// askSockDiag looks up the client's socket in the kernel's hash table; see sock_diag(7).
+func (e ends) askSockDiag() (uid uint32, err error) {
+	request := e.diagRequest()
+	response, err := exchange(request)
+	if err != nil {
+		return 0, err
+	}
+
+	// If the connection is gone, the kernel returns a socket that listens on the client's port.
+	if response.Inode == 0 || response.ID.DestinationPort != request.ID.DestinationPort {
+		return 0, ErrNoOwner
+	}
+	return response.UID, nil
+}
+
+func (e ends) diagRequest() diagRequest {
+	const all = ^uint32(0)
+
+	request := diagRequest{Family: unix.AF_INET6, Protocol: unix.IPPROTO_TCP, States: all}
+	request.Header = unix.NlMsghdr{Len: uint32(binary.Size(request)), Type: unix.SOCK_DIAG_BY_FAMILY, Flags: unix.NLM_F_REQUEST}
+	if e.client.Addr().Is4() {
+		request.Family = unix.AF_INET
+	}
+
+	request.ID.Cookie = [2]uint32{all, all} // INET_DIAG_NOCOOKIE
+	binary.BigEndian.PutUint16(request.ID.SourcePort[:], e.client.Port())
+	binary.BigEndian.PutUint16(request.ID.DestinationPort[:], e.server.Port())
+	copy(request.ID.Source[:], e.client.Addr().AsSlice())
+	copy(request.ID.Destination[:], e.server.Addr().AsSlice())
+	return request
+}
+
+// exchange never blocks, because the kernel queues its response before the write returns.
+func exchange(request diagRequest) (response diagResponse, err error) {
+	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_SOCK_DIAG)
+	if err != nil {
+		return response, err
+	}
+	defer unix.Close(fd)
+
+	message, err := binary.Append(nil, binary.NativeEndian, request)
+	if err != nil {
+		return response, err
+	}
+	if _, err := unix.Write(fd, message); err != nil {
+		return response, err
+	}
+
+	buffer := make([]byte, 512)
+	n, err := unix.Read(fd, buffer)
+	if err != nil {
+		return response, err
+	}
+	if _, err := binary.Decode(buffer[:n], binary.NativeEndian, &response); err != nil || response.Header.Type != unix.SOCK_DIAG_BY_FAMILY {
+		return response, ErrNoOwner
+	}
+	return response, nil
+}
