@@ -4,11 +4,13 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/raftstore/state"
 )
 
 func TestGroupRoutesRefuseCrossSiteRequests(t *testing.T) {
 	t.Parallel()
 	a := newAPI(t, func(cfg *httpapiConfig) { cfg.Consumers = idleConsumers{} })
+	a.store.must(t, state.CreateToken{TokenWithValue: wire.TokenWithValue{Token: wire.Token{Name: "walter", Role: "writer"}, Value: writerToken}})
 	const (
 		ours, rebound = "192.0.2.1:5000", "evil.example:5000"
 		agent, chrome = "User-Agent", "Mozilla/5.0 (X11; Linux x86_64) Chrome/140.0.0.0"
@@ -24,15 +26,15 @@ func TestGroupRoutesRefuseCrossSiteRequests(t *testing.T) {
 		"the same origin":             {ours, []string{agent, chrome, "Sec-Fetch-Site", "same-origin"}, true},
 		"the address bar":             {ours, []string{agent, chrome, "Sec-Fetch-Site", "none"}, true},
 		"the same origin, plain HTTP": {ours, []string{agent, chrome, "Referer", "http://" + ours + "/"}, true},
-		"a token, plain HTTP":         {ours, []string{agent, chrome, "Authorization", "Bearer " + noToken}, true},
+		"a token, plain HTTP":         {ours, []string{agent, chrome, "Authorization", "Bearer " + writerToken}, true},
 		"another site":                {ours, []string{"Sec-Fetch-Site", "cross-site", "Referer", "http://" + ours + "/"}, false},
 		"another port":                {ours, []string{agent, chrome, "Sec-Fetch-Site", "same-site"}, false},
 		"another port, plain HTTP":    {ours, []string{agent, chrome, "Referer", "http://192.0.2.1:8080/"}, false},
 		"no referrer":                 {ours, []string{agent, chrome}, false},
-		"a proxy's password":          {ours, []string{agent, chrome, "Authorization", "Basic YTpi"}, false},
+		"a remembered password":       {ours, append(basic(writerToken), agent, chrome), false},
 		"a script of another site":    {ours, []string{"Origin", "http://evil.example"}, false},
 		"DNS rebinding":               {rebound, []string{agent, chrome, "Referer", "http://" + rebound + "/"}, false},
-		"DNS rebinding with a header": {rebound, []string{agent, chrome, "Authorization", "Bearer " + noToken}, false},
+		"DNS rebinding with a header": {rebound, []string{agent, chrome, "Authorization", "Bearer " + writerToken}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a.doAt(c.host, "GET", viewer, "", c.header...).want(t, 200)

@@ -1,11 +1,15 @@
 package httpapi_test
 
 import (
+	"io"
+	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/peers/peerauth"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -25,6 +29,8 @@ func badNames(field string) []string {
 		return []string{"", strings.Repeat("a", wire.MaxGroupName+1), "../x", "ünï", "-a", "~a", "a/b", "a b"}
 	case "job":
 		return []string{"", long, "../x", "ünï", "-a", "a.b", "a/b", "a b", "a\x00"}
+	case "token":
+		return []string{"", long, "../x", "ünï", "-a", "a:b", "a/b", "a b", "a\x00"}
 	case "sourceId":
 		return []string{"", long, "../x", "ünï", "-a", "a?b", "a__b", "a/b"}
 	}
@@ -38,15 +44,47 @@ var tagIsOptional = map[string]bool{
 	"/v1/groups": true, "/v1/groups/:name": true, "/v1/cameras/:source": true, "/v1/buckets": true,
 }
 
+// asAgent returns a function like api.do whose requests have an agent's proof, which each route admits.
+// The API needs withSecret.
+func (a *api) asAgent(t *testing.T) func(method, path, body string) answer {
+	base, transport := a.tcp(), &peerauth.Transport{Prover: proverOf(t, agentSecret), Next: &http.Transport{}}
+	t.Cleanup(transport.Next.CloseIdleConnections)
+
+	return func(method, path, body string) answer {
+		req, err := http.NewRequestWithContext(t.Context(), method, base+path, strings.NewReader(body))
+		if err != nil {
+			t.Fatal(err)
+		}
+		res, err := transport.RoundTrip(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer res.Body.Close()
+
+		text, _ := io.ReadAll(res.Body)
+		return answer{res.StatusCode, res.Header, string(text)}
+	}
+}
+
+// refusesAnonymous reports whether the admin of newAPI, who has no token, may not use a route.
+func (e endpoint) refusesAnonymous() bool {
+	return strings.HasPrefix(e.route, "/v1/tokens") || slices.Contains(withOwnGuard, e.String())
+}
+
 // Every name field rejects invalid names, and the error uses the client's spelling of the
 // field.
 func TestBadNamesInFieldsAreRejected(t *testing.T) {
-	a := newAPI(t).populate()
+	a := newAPI(t, withSecret(t, agentSecret)).populate()
+	asAgent := a.asAgent(t)
 	before := a.store.tables(t)
 	tested := 0
 	for _, e := range endpoints() {
 		for field := range e.fields(t) {
-			for _, name := range badNames(field) {
+			kind := field
+			if e.route == "/v1/tokens" && field == "name" {
+				kind = "token"
+			}
+			for _, name := range badNames(kind) {
 				if strings.HasSuffix(e.route, "/backups") {
 					continue // names of backups have a rule of their own
 				}
@@ -55,7 +93,11 @@ func TestBadNamesInFieldsAreRejected(t *testing.T) {
 					continue
 				}
 				tested++
-				r := a.call(e, e.set(t, field, encoded(t, name)))
+				body := e.set(t, field, encoded(t, name))
+				r := a.call(e, body)
+				if e.refusesAnonymous() {
+					r = asAgent(e.method, e.path, body)
+				}
 				if f := r.failure(t); f.Code != wire.CodeInvalidArgument || f.Field != field {
 					t.Errorf("%s, %s %q: got %s in %q (%s)", e, field, name, f.Code, f.Field, f.Message)
 				}
@@ -72,7 +114,8 @@ func TestBadNamesInFieldsAreRejected(t *testing.T) {
 
 // The same for names in paths, percent-encoded as they must be.
 func TestBadNamesInPathsAreRejected(t *testing.T) {
-	a := newAPI(t).populate()
+	a := newAPI(t, withSecret(t, agentSecret)).populate()
+	asAgent := a.asAgent(t)
 	before := a.store.tables(t)
 	kinds := map[string]string{":name": "name", ":framedb_id": "framedb_id", ":source": "sourceId", ":tag": "nodeTag", ":bucket": "framedb_id"}
 	for _, e := range endpoints() {
@@ -82,6 +125,9 @@ func TestBadNamesInPathsAreRejected(t *testing.T) {
 			}
 			if e.route == "/v1/nodes/:name/label" {
 				kind = "nodeName"
+			}
+			if e.route == "/v1/tokens/:name" {
+				kind = "token"
 			}
 			if e.route == "/v1/groups/:name" {
 				kind = "group"
@@ -94,7 +140,11 @@ func TestBadNamesInPathsAreRejected(t *testing.T) {
 					continue // another route, or none
 				}
 				path := fill(e, param, url.PathEscape(name))
-				if f := a.do(e.method, path, e.body).failure(t); f.Code != wire.CodeInvalidArgument || f.Field != param[1:] {
+				r := a.do(e.method, path, e.body)
+				if e.refusesAnonymous() {
+					r = asAgent(e.method, path, e.body)
+				}
+				if f := r.failure(t); f.Code != wire.CodeInvalidArgument || f.Field != param[1:] {
 					t.Errorf("%s %s: got %s in %q (%s)", e.method, path, f.Code, f.Field, f.Message)
 				}
 			}
