@@ -63,7 +63,7 @@ func TestNarrowTokenIsCheckedOnEveryRoute(t *testing.T) {
 	gone, leave := context.WithCancel(httpapi.AsUser(t.Context(), 0)) // a canceled request fails at once, with another code
 	leave()
 	const (
-		lists        = `|GET /v1/(instances|storage|buckets)$|POST /v1/login`
+		lists        = `|GET /v1/(instances|storage|buckets|clusters)$|POST /v1/login`
 		publicRoutes = `GET /(healthz|readyz|metrics|openapi.json|v1/session|v1/consume|v1/jobs)$` + lists
 		noFrames     = `GET /(healthz|readyz|metrics|openapi.json|v1/session|v1/jobs)$` + lists
 		frames       = `/v1/(frames/|recordings/|runs/|ingest$|ingest/|newest)|GET /v1/sources`

@@ -95,7 +95,7 @@ func (s *Server) v1Routes() []web.Route {
 	}
 
 	return []web.Route{
-		web.Reader.Get("/v1/clusters", s.control.Reads(s.resources.ListClusters, wire.TableClusters)),
+		web.Reader.Get("/v1/clusters", s.control.Reads(s.resources.ListClusters, wire.TableClusters)).Narrow(web.AnyScope),
 		web.Admin.Post("/v1/clusters", web.Strict(s.resources.CreateCluster, "name", "node_tag", "replicas", "quorum")),
 		web.Reader.Get("/v1/clusters/:name", s.control.Reads(s.resources.GetCluster, wire.TableClusters)),
 		web.Admin.Patch("/v1/clusters/:name", web.Strict(s.resources.UpdateCluster)),

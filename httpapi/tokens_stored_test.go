@@ -126,5 +126,8 @@ func TestNarrowTokenCoversAndListsTheMembersOfItsSets(t *testing.T) {
 	if got := decoded[[]wire.PersistentInstance](t, a.do("GET", "/v1/storage", "", narrow...).want(t, 200)); len(got) != 1 || got[0].ID != "video-n1" {
 		t.Errorf("got %+v, want video-n1", got)
 	}
+	if got := decoded[[]wire.Cluster](t, a.do("GET", "/v1/clusters", "", narrow...).want(t, 200)); len(got) != 2 || got[0].Name != "alpha" || got[1].Name != "hot-n1" {
+		t.Errorf("got %+v, want alpha and hot-n1", got)
+	}
 	sameJSON(t, a.do("GET", "/v1/buckets", "", a.newToken(`{"name":"other","role":"reader","sources":["*"]}`)...).want(t, 200).body, "[]")
 }

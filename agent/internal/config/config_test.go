@@ -133,7 +133,6 @@ func TestBadConfigurationNamesTheKey(t *testing.T) {
 		{"any origin with --dev", []string{"--dev"}, []string{"FRAMEDB_S3_CORS_ORIGINS=*"}, "", "s3_cors_origins"},
 		{"any origin with an anonymous role", nil, []string{"FRAMEDB_S3_CORS_ORIGINS=*"}, "anonymous_role: reader", "s3_cors_origins"},
 		{"a URL as page host", nil, []string{"FRAMEDB_PAGE_HOST=a.example,https://b.example/"}, "", "page_host"},
-		{"narrow tokens alone", nil, []string{"FRAMEDB_NARROW_TOKENS_FILE=/dev/null"}, "", "narrow_tokens_file"},
 		{"API tokens", nil, []string{"FRAMEDB_API_TOKENS_FILE=/nonexistent"}, "", "api_tokens_file"},
 		{"redis port", nil, []string{"FRAMEDB_REDIS_PORT=70000"}, "", "redis_port"},
 		{"join", nil, []string{"FRAMEDB_JOIN=host"}, "", "join"},

@@ -1,6 +1,8 @@
 package resources
 
 import (
+	"slices"
+
 	"github.com/gin-gonic/gin"
 
 	"github.com/framedb/framedb/client/wire"
@@ -9,8 +11,11 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-func (s *Service) ListClusters(*gin.Context) (control.ViewQuery, error) {
-	return func(v *state.View) (any, error) { return web.RowsIn(v.Clusters()), nil }, nil
+func (s *Service) ListClusters(c *gin.Context) (control.ViewQuery, error) {
+	scope := web.ScopeOf(c)
+	isHidden := func(row *wire.Cluster) bool { return scope.Instance(wire.FrameDBID(row.Name)) != nil }
+
+	return func(v *state.View) (any, error) { return web.RowsIn(slices.DeleteFunc(v.Clusters(), isHidden)), nil }, nil
 }
 
 func (s *Service) GetCluster(c *gin.Context) (control.ViewQuery, error) {

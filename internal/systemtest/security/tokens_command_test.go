@@ -56,7 +56,9 @@ func TestCreatedTokenServesAllAgentsAndShowsNowhere(t *testing.T) {
 	shown := output(t, first, "token create bob --role reader --instances corpus,models --from-file "+agenttest.File(t, restored))
 	asAda := " --addr http://ada:" + token + "@" + last.Addr()
 	last.Framedb("token list"+asAda, 0, "ada admin", "bob reader corpus,models")
-	last.Framedb("bucket list --addr bob:"+restored+"@"+last.Addr(), 0)
+	for _, kind := range []string{"bucket", "cluster", "instance", "storage"} {
+		last.Framedb(kind+" list --addr bob:"+restored+"@"+last.Addr(), 0)
+	}
 
 	// A login by token serves another agent, and one by the socket serves its own.
 	for a, line := range map[*agenttest.Agent]string{first: "open --no-browser" + asAda, last: "open --no-browser"} {
