@@ -8,9 +8,12 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/client/certs"
+	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/internal/disk/socketfile"
 )
 
 // plainHTTP is the response to a plaintext request on a TLS listener.
@@ -46,7 +49,7 @@ func listenForAPI(a *agent) ([]net.Listener, error) {
 			"%v: stop the program that listens there, or give another address (--listen)", err))
 	}
 
-	unix, err := listenUnix(a.cfg.Socket)
+	unix, err := listenUnix(&a.cfg)
 	if err != nil {
 		tcp.Close()
 		return nil, wire.InField("socket", err)
@@ -56,11 +59,18 @@ func listenForAPI(a *agent) ([]net.Listener, error) {
 
 // listenUnix listens on a unix socket. It creates the socket's directory, which Redis may
 // share.
-func listenUnix(path string) (net.Listener, error) {
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+func listenUnix(c *Config) (net.Listener, error) {
+	if err := os.MkdirAll(filepath.Dir(c.Socket), 0o755); err != nil {
 		return nil, wire.Errorf(wire.CodeInvalidArgument, "%v", err)
 	}
-	return httpapi.ListenUnix(path)
+
+	// Pods can create files in the directory. They must get neither name, also while shared memory is off.
+	if c.Driver == config.KubernetesDriver {
+		if err := errors.Join(socketfile.Reserve(c.Socket), socketfile.Reserve(sharedmem.SocketPath(c.Socket))); err != nil {
+			return nil, wire.Errorf(wire.CodeConflict, "%v: remove what lies there, or choose another path", err)
+		}
+	}
+	return httpapi.ListenUnix(c.Socket)
 }
 
 func closer(l net.Listener) func(context.Context) error {

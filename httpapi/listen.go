@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/disk/socketfile"
 )
 
 // maxSocketPath is the longest path that fits in sockaddr_un with its terminating NUL.
@@ -20,22 +21,18 @@ func ListenUnix(path string) (net.Listener, error) {
 	if len(path) > maxSocketPath {
 		return nil, wire.Errorf(wire.CodeInvalidArgument, "socket path %q has %d bytes: at most %d are allowed, choose a shorter directory", path, len(path), maxSocketPath)
 	}
-	if err := removeStale(path); err != nil {
+	if err := checkStale(path); err != nil {
 		return nil, err
 	}
-	l, err := net.Listen("unix", path)
+	l, err := socketfile.Listen("unix", path)
 	if err != nil {
 		return nil, fmt.Errorf("listen on unix socket: %w", err)
-	}
-	if err := os.Chmod(path, 0o666); err != nil {
-		l.Close()
-		return nil, fmt.Errorf("set unix socket permissions: %w", err)
 	}
 	return l, nil
 }
 
-// removeStale removes a socket that nobody listens on.
-func removeStale(path string) error {
+// checkStale accepts a path that is free, or a socket that nobody listens on.
+func checkStale(path string) error {
 	info, err := os.Lstat(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
@@ -53,9 +50,6 @@ func removeStale(path string) error {
 	}
 	if !errors.Is(err, syscall.ECONNREFUSED) {
 		return fmt.Errorf("probe unix socket: %w", err)
-	}
-	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("remove stale unix socket: %w", err)
 	}
 	return nil
 }

@@ -3,9 +3,7 @@ package framecache
 import (
 	"context"
 	"errors"
-	"io/fs"
 	"net"
-	"os"
 	"sync"
 	"time"
 
@@ -13,6 +11,7 @@ import (
 
 	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/disk/socketfile"
 )
 
 // Admit decides whether a program may read frames, and whether it may also offer them. The
@@ -27,7 +26,7 @@ type Admit func(from *net.UnixConn, token string) (mayWrite bool, err error)
 type Server struct {
 	store    *Store
 	admit    Admit // nil admits everybody
-	listener *net.UnixListener
+	listener *socketfile.Listener
 	maxConns int
 	warned   time.Time // of the last warning
 	work     sync.WaitGroup
@@ -72,16 +71,9 @@ func maxConnections() int {
 // Listen listens on a socket next to the agent's API socket, replacing a stale one.
 func Listen(agentSocket string, store *Store, admit Admit) (*Server, error) {
 	path := sharedmem.SocketPath(agentSocket)
-	if info, err := os.Lstat(path); err == nil && info.Mode().Type() == fs.ModeSocket {
-		os.Remove(path) // if this fails, ListenUnix reports it
-	}
-	l, err := net.ListenUnix("unixpacket", &net.UnixAddr{Name: path, Net: "unixpacket"})
+	l, err := socketfile.Listen("unixpacket", path)
 	if err != nil {
 		return nil, wire.InField("socket", wire.Errorf(wire.CodeUnavailable, "%v: the path has %d bytes, and at most 107 are allowed", err, len(path)))
-	}
-	if err := os.Chmod(path, 0o666); err != nil {
-		l.Close()
-		return nil, err
 	}
 	return &Server{store: store, admit: admit, listener: l, maxConns: maxConnections(), conns: map[*net.UnixConn]time.Time{}, readers: map[uint64]*reader{}}, nil
 }
