@@ -1,4 +1,4 @@
-# One FrameDB with Redis, MariaDB and ffmpeg in one container. docs/install.md says how to make the token.
+# One FrameDB with Redis, MariaDB and ffmpeg in one container. docs/install.md says how to get a token.
 services:
   framedb:
     build:
@@ -16,18 +16,11 @@ services:
       - 127.0.0.1:5000:5000 # the web UI and the REST API
       - 127.0.0.1:5003:5003 # S3
     environment:
-      FRAMEDB_API_TOKENS_FILE: /run/secrets/tokens
       FRAMEDB_S3_LISTEN: :5003
       FRAMEDB_SOCKET: /run/framedb/agent.sock
     volumes:
       - data:/var/lib/framedb
       - socket:/run/framedb
-      # A folder with the file "tokens". A single file works too, but a container does not see it replaced.
-      - type: bind
-        source: .secrets/tokens
-        target: /run/secrets/tokens
-        read_only: true
-        bind: {create_host_path: false}
     # For commands that you run in the container, such as `framedb demo`.
     tmpfs: [/tmp]
     healthcheck:

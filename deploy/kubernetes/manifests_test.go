@@ -117,8 +117,6 @@ func TestOverlaysAreValidKubernetesObjects(t *testing.T) {
 				switch overlay {
 				case kustomize.Base:
 					o.Components = []string{"podmonitor", "config", "origin", "own-disk", "apply"}
-				case "example-app", "example-job", "example-follow":
-					o.Components = []string{"client-token"}
 				case "removal":
 					o.Components = []string{"delete-buckets"}
 				case "production":
@@ -300,7 +298,7 @@ func TestExampleJobOutlivesEvictions(t *testing.T) {
 
 func TestClientTokenReachesOnlyTheExamples(t *testing.T) {
 	for overlay, want := range map[string]bool{kustomize.Base: false, "example-app": true, "example-job": true, "example-follow": true} {
-		for _, object := range rendered(t, kustomize.Options{Overlay: overlay, Components: []string{"client-token"}}) {
+		for _, object := range rendered(t, kustomize.Options{Overlay: overlay}) {
 			pod := podOf(object)
 			if pod == nil {
 				continue
@@ -326,7 +324,7 @@ func TestUnknownFieldsAreRefused(t *testing.T) {
 }
 
 func TestManifestsProtectTheDataFromPruning(t *testing.T) {
-	objects := rendered(t, kustomize.Options{Components: []string{"network-policy"}})
+	objects := rendered(t, kustomize.Options{})
 	want := map[string]string{"argocd.argoproj.io/sync-options": "Prune=false,Delete=false", "kustomize.toolkit.fluxcd.io/prune": "disabled"}
 
 	for _, o := range []metav1.Object{

@@ -69,7 +69,7 @@ func TestTiKVOpenFilesAreLimitedOnlyInNewInstances(t *testing.T) {
 }
 
 func TestTiDBNetworkPolicyOpensOnlyTheSQLPort(t *testing.T) {
-	manifests := rendered(t, kustomize.Options{Overlay: "base", Components: []string{"network-policy"}})
+	manifests := rendered(t, kustomize.Options{Overlay: "base"})
 	policy := findObject[*networkingv1.NetworkPolicy](t, manifests, "framedb-tidb")
 	if policy.Namespace != DefaultStorageNamespace || len(policy.Spec.Ingress) != 2 {
 		t.Fatalf("got %v, want two rules in the instances' namespace", policy)

@@ -5,8 +5,8 @@ data_dir: /var/lib/framedb
 # What programs and cameras call this node.
 node_tag: [node-1]
 
-# The REST API listens on this machine alone. Before others may reach it, as in
-# "listen: :5000", give api_tokens_file: without it whoever reaches the API may do everything.
+# The REST API listens on this machine alone; "listen: :5000" lets others reach it. Only root and
+# the user framedb need no token. Make one with `sudo framedb token create NAME --role ROLE`.
 listen: 127.0.0.1:5000
 
 # The S3 endpoint, for pandas, DuckDB, rclone and the AWS CLI. It uses the same tokens.
@@ -28,6 +28,7 @@ listen: 127.0.0.1:5000
 #ffmpeg: /opt/ffmpeg/bin/ffmpeg
 
 # Several servers: the address at which the others reach this one, and some of theirs.
+# All need the same file /var/lib/framedb/secret: docs/operations/servers.md.
 #advertise: 192.0.2.1
 #join: [192.0.2.2:5002, 192.0.2.3:5002]
 #expect: 3

@@ -1,4 +1,4 @@
-# The objects of deploy/kustomize/overlays/production. The API stays open to all who reach a node, until you add values-tokens.yaml.
+# The objects of deploy/kustomize/overlays/production.
 tlsSecret: framedb-tls
 listenOnNodeAddress: true
 minReadySeconds: 15

@@ -11,15 +11,13 @@ imagePullSecrets: []
 expect: 3
 # The namespace in which TiDB Operator runs persistent instances. The chart creates it, and never deletes it.
 storageNamespace: framedb-storage
-# Let other pods reach only the SQL port of those instances. PD and TiKV ask for no password.
-networkPolicy: false
-# Where TiDB Operator runs, which that policy admits.
+# Where TiDB Operator runs. A NetworkPolicy lets other pods reach only the SQL port of those instances.
 tidbOperatorNamespace: tidb-admin
 
 # Names of Secrets that you create. An empty name switches the feature off.
 tlsSecret: ""       # tls.crt, tls.key and ca.crt for the REST API and S3
 redisTLSSecret: ""  # tls.crt and tls.key for clusters with TLS; see docs/tls.md
-tokensSecret: ""    # tokens, which the REST API and S3 then require
+tokensSecret: ""    # tokens, besides those of framedb token create
 
 # Listen on the node's own address only, and not on all its addresses.
 listenOnNodeAddress: false

@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	project = "framedb-deploytest"
+	project     = "framedb-deploytest"
+	clustersURL = "http://127.0.0.1:5000/v1/clusters"
 	// cameraOfTheManual is replaced by the test's camera.
 	cameraOfTheManual = "rtsp://192.0.2.7/main"
 )
@@ -52,19 +53,17 @@ func awaitAnswer(t *testing.T, url, token string, status int) {
 	}))
 }
 
-// wantRevocation adds a token, and takes it away as most editors do: by replacing the file.
+// wantRevocation adds a token and takes it away. The manual's token survives a restart.
 func (d deployment) wantRevocation() {
 	d.t.Helper()
-	const url, token = "http://127.0.0.1:5000/v1/clusters", "0123456789abcdef0123"
+	token := d.run(d.framedb + " token create leaver --role admin 2>/dev/null")
+	awaitAnswer(d.t, clustersURL, token, http.StatusOK)
 
-	d.run("echo leaver admin " + token + " >>.secrets/tokens/tokens")
-	awaitAnswer(d.t, url, token, http.StatusOK)
-
-	d.run("sed -i /^leaver/d .secrets/tokens/tokens")
-	awaitAnswer(d.t, url, token, http.StatusUnauthorized)
+	d.run(d.framedb + " token remove leaver")
+	awaitAnswer(d.t, clustersURL, token, http.StatusUnauthorized)
 
 	d.run("docker compose restart framedb")
-	awaitAnswer(d.t, url, d.run("cat .secrets/token"), http.StatusOK)
+	awaitAnswer(d.t, clustersURL, d.run("cat .secrets/token"), http.StatusOK)
 }
 
 func TestComposeFollowsTheManual(t *testing.T) {
@@ -135,8 +134,10 @@ func TestComposeUpgradesTheRelease(t *testing.T) {
 	before.run(before.framedb+" version", now.run(*files+"/out/usr/bin/framedb version"))
 	before.wantWorking()
 
-	// The new compose.yaml.
+	// The new compose.yaml has no file of tokens, so the release's token moves into the agent.
 	now.run("sudo cp -a " + before.dir + "/.secrets . && docker compose up -d --wait")
+	awaitAnswer(t, clustersURL, now.run("cat .secrets/token"), http.StatusUnauthorized)
+	now.run(now.framedb + " token create admin --role admin --from-file /dev/stdin <.secrets/token")
 	now.wantRevocation()
 	now.wantWorking()
 }

@@ -83,7 +83,9 @@ func TestSystemdFollowsTheManual(t *testing.T) {
 	d.wantLinked()
 
 	d.giveWork("bucket")
-	d.runProgram("cd /; runuser -u nobody -- env PYTHONPATH="+*files+"/checkout/client/python/src python3 -B", "as-nobody")
+	d.run("! runuser -u nobody -- framedb bucket list", "token create")
+	d.run("framedb token create nobody --role admin >/srv/framedb-deploytest/token")
+	d.runProgram("cd /; runuser -u nobody -- env FRAMEDB_TOKEN_FILE=/srv/framedb-deploytest/token PYTHONPATH="+*files+"/checkout/client/python/src python3 -B", "as-nobody")
 	d.run("framedb status --check")
 
 	d.wantSame(redisServers, "systemctl restart framedb")

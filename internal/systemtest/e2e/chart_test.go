@@ -48,7 +48,7 @@ func TestChartRendersTheObjectsOfKustomize(t *testing.T) {
 		{namespace, "--component own-disk", "--set dataHostPath=/mnt/framedb/data,minFree=1GiB"},
 		{namespace, "--component origin", `--set-json origins=[{"name":"files","persistentVolumeClaim":{"claimName":"framedb-origin","readOnly":true}}]`},
 		{"elsewhere", "--component apply", "--set apply.file.buckets[0].name=corpus"},
-		{"elsewhere", "--component network-policy", "--set networkPolicy=true"},
+		{"elsewhere", "", "--set networkPolicy=false,gossipSecret=framedb-gossip"}, // as --reuse-values may have them
 		{namespace, "--component tokens", tokens},
 		{namespace, "--overlay video", video},
 		{namespace, "--overlay production", production},
@@ -189,11 +189,14 @@ func installChart(t *testing.T) {
 	createAgentsNamespace(t)
 
 	// The nodes share the developer's disk, of which less than the default of 20 % may be free.
-	rollOut(t, "install", chart, "--set", agentImage+",listenOnNodeAddress=true,minFree=256MiB", "--values", originValues(t))
+	output(t, "helm", "install", "framedb", chart, "--namespace", namespace,
+		"--set", agentImage+",listenOnNodeAddress=true,minFree=256MiB", "--values", originValues(t))
+	awaitClosedAgents(t)
 	useBuckets(t)
 	removeBuckets(t)
 
 	uninstall(t)
+	checkSocketsAreKept(t)
 	installWithTokensAndAFile(t)
 	must(t, "delete", "namespace", namespace, "framedb-storage", "--timeout=120s") // fails unless both were kept
 }
@@ -206,7 +209,10 @@ func uninstall(t *testing.T) {
 	must(t, "-n", namespace, "wait", "--for=delete", "daemonset/framedb-agent", "--timeout=120s")
 }
 
-const agentImage = "image=localhost/framedb:e2e"
+const (
+	agentImage = "image=localhost/framedb:e2e"
+	openAgents = agentImage + ",env." + openAPI
+)
 
 func createAgentsNamespace(t *testing.T) {
 	t.Helper()

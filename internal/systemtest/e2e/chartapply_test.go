@@ -29,6 +29,7 @@ func installWithTokensAndAFile(t *testing.T) {
 	token := rand.Text()
 	tokens := fmt.Sprintf("admin admin %s\nworkers writer %s\n", rand.Text(), token)
 	must(t, "-n", namespace, "create", "secret", "generic", "framedb-tokens", "--from-literal=tokens="+tokens)
+	must(t, "-n", workersNamespace, "delete", "secret", "framedb-token")
 	must(t, "-n", workersNamespace, "create", "secret", "generic", "framedb-token", "--from-literal=token="+token)
 
 	values := []string{
@@ -47,7 +48,7 @@ func installWithTokensAndAFile(t *testing.T) {
 	}
 
 	const want = "photos/linked.png {'shape': [200, 400, 3]}"
-	if logs := runJob(t, "", "--component", "client-token"); !strings.Contains(logs, want) {
+	if logs := runJob(t, ""); !strings.Contains(logs, want) {
 		t.Errorf("got\n%s\nwant the line %s", logs, want)
 	}
 

@@ -307,7 +307,7 @@ func TestChartRenamesItsJobWithEachChange(t *testing.T) {
 
 func TestChartProtectsTheDataFromPruning(t *testing.T) {
 	t.Parallel()
-	objects := renderChart(t, chart, "networkPolicy: true")
+	objects := renderChart(t, chart, "")
 
 	for _, name := range []string{"Namespace /framedb-storage", "NetworkPolicy framedb-storage/framedb-tidb"} {
 		checkValue(t, name, valueAt(objects[name], "metadata", "annotations"),
@@ -403,11 +403,11 @@ func notesOf(t *testing.T, chart string, flags ...string) string {
 func TestChartWarnsOfAnOpenAPI(t *testing.T) {
 	t.Parallel()
 	for flags, wantOpen := range map[string]bool{
-		"": true,
-		"--values " + chart + "/values-production.yaml": true,
-		"--values " + chart + "/values-tokens.yaml":     false,
-		"--set config.api_tokens_file=/tokens":          false,
-		"--set env.FRAMEDB_API_TOKENS_FILE=/tokens":     false,
+		"": false,
+		"--values " + chart + "/values-tokens.yaml": false,
+		"--set config.anonymous_role=none":          false,
+		"--set config.anonymous_role=reader":        true,
+		"--set env.FRAMEDB_ANONYMOUS_ROLE=admin":    true,
 	} {
 		notes := notesOf(t, chart, strings.Fields(flags)...)
 		if strings.Contains(notes, "the API is open") != wantOpen || !strings.Contains(notes, "arm64") {

@@ -80,6 +80,7 @@ func startExample(t *testing.T) string {
 	overlay := ownOverlay(t, "overlays/example-app")
 	must(t, "create", "namespace", exampleNamespace)
 	must(t, "label", "namespace", exampleNamespace, "pod-security.kubernetes.io/enforce=restricted")
+	giveToken(t, exampleNamespace)
 	t.Cleanup(func() {
 		must(t, "delete", "-k", overlay, "--timeout=120s")
 		must(t, "delete", "namespace", exampleNamespace, "--timeout=120s")

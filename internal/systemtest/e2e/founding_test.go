@@ -140,7 +140,7 @@ func checkUpgradeKeepsWrites(t *testing.T, replacesPods bool) {
 		checks[name] = keepWriting(t, name)
 	}
 
-	upgradeRelease(t, "--reuse-values", "--set", agentImage)
+	upgradeRelease(t, "--reuse-values", "--set", openAgents)
 	awaitRecord(t)
 	for name, members := range sizes {
 		if replacesPods {

@@ -37,7 +37,7 @@ func ownOverlay(t *testing.T, of string) string {
 }
 
 // writeOverlay writes an overlay on top of of, which may end in +component. env holds
-// NAME=value pairs for the agents.
+// NAME=value pairs for the agents. Their API is open, except with the component tokens.
 func writeOverlay(dir, of string, env ...string) error {
 	here, err := os.Getwd()
 	if err != nil {
@@ -64,6 +64,9 @@ images: [{name: framedb, newName: localhost/framedb, newTag: e2e}]
 		env = append(env, "FRAMEDB_REDIS_IMAGE=localhost/redis:debian", "FRAMEDB_EXPORTER_IMAGE=localhost/pause:1")
 		// The nodes share the developer's disk, of which less than the default of 20 % may be free.
 		env = append(env, "FRAMEDB_STORAGE_MIN_FREE=256MiB", "FRAMEDB_INGEST_SPOOL_MIN_FREE=256MiB")
+		if component != "tokens" {
+			env = append(env, openAPI)
+		}
 		for _, e := range env {
 			name, value, _ := strings.Cut(e, "=")
 			text += fmt.Sprintf("    - {op: add, path: /spec/template/spec/containers/0/env/-, value: {name: %s, value: %q}}\n", name, value)
@@ -121,9 +124,7 @@ func install(t *testing.T) {
 // awaitAgents waits until each agent knows all others and a leader.
 func awaitAgents(t *testing.T) {
 	t.Helper()
-	if _, err := kubectl("-n", namespace, "rollout", "status", "daemonset/framedb-agent", "--timeout=120s"); err != nil {
-		t.Fatalf("%v\n%s", err, state())
-	}
+	awaitRollout(t)
 	for _, ip := range nodeIPs() {
 		eventually(t, time.Minute, "the agent of "+ip+" answers with three members", func() error {
 			s, err := status(ip)
@@ -132,6 +133,13 @@ func awaitAgents(t *testing.T) {
 			}
 			return err
 		})
+	}
+}
+
+func awaitRollout(t *testing.T) {
+	t.Helper()
+	if _, err := kubectl("-n", namespace, "rollout", "status", "daemonset/framedb-agent", "--timeout=120s"); err != nil {
+		t.Fatalf("%v\n%s", err, state())
 	}
 }
 
@@ -200,7 +208,7 @@ func doctor(t *testing.T) {
 			t.Fatalf("%v: %s", err, out)
 		}
 		for _, f := range findings {
-			if f.Verdict != "ok" && f.Verdict != "notice" { // the base has no tokens
+			if f.Verdict != "ok" && f.Verdict != "notice" { // an open API is a notice
 				t.Errorf("%s: %+v", pod, f)
 			}
 		}

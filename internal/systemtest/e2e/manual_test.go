@@ -44,7 +44,7 @@ func runInShell(t *testing.T, commands string) {
 func TestSocketVolumeReachesARecreatedNamespace(t *testing.T) {
 	for _, overlay := range []string{"example-app", "example-job"} {
 		t.Run(overlay, func(t *testing.T) {
-			// The commands after the apply wait for the example's work.
+			// The commands after the apply make the token, and wait for the example's work.
 			const apply = "| kubectl apply -f -"
 			commands, _, _ := strings.Cut(manualCommands(t, "--overlay "+overlay), apply)
 			commands = regexp.MustCompile(`registry\.example/\S+`).ReplaceAllString(commands+apply, "localhost/framedb:e2e")
@@ -59,10 +59,12 @@ func TestSocketVolumeReachesARecreatedNamespace(t *testing.T) {
 			})
 
 			runInShell(t, commands)
+			giveToken(t, in)
 			awaitSocketVolume(t, in)
 
 			must(t, "delete", "namespace", in, "--timeout=3m")
 			runInShell(t, commands)
+			giveToken(t, in)
 			awaitSocketVolume(t, in)
 
 			runInShell(t, commands)

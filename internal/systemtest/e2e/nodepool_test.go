@@ -146,7 +146,7 @@ func awaitDeployment(t *testing.T, nodes ...labNode) (id string) {
 // installAgents installs the chart, and does not wait for its agents.
 func installAgents(t *testing.T, flags ...string) {
 	t.Helper()
-	output(t, "helm", append([]string{"install", "framedb", chart, "--namespace", namespace, "--set", agentImage + "," + labValues}, flags...)...)
+	output(t, "helm", append([]string{"install", "framedb", chart, "--namespace", namespace, "--set", openAgents + "," + labValues}, flags...)...)
 }
 
 // step is a part of a test that builds on the one before.

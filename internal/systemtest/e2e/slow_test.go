@@ -177,7 +177,7 @@ func (d *deployment) upgrade(t *testing.T) {
 
 	stored := noise(0, 130<<10)
 	inPod(t, "node3", "object put old/released -", stored)
-	upgradeRelease(t, "--reuse-values", "--set", agentImage)
+	upgradeRelease(t, "--reuse-values", "--set", openAgents)
 	if got := mustAPI(t, "GET", "/v1/framedbs/old/objects/released", ""); !bytes.Equal(got, stored) {
 		t.Errorf("got %d other bytes, want the %d that the release has stored", len(got), len(stored))
 	}
@@ -189,7 +189,7 @@ func (d *deployment) upgrade(t *testing.T) {
 		return nil
 	})
 
-	d.putDuring(t, []wire.FrameDBID{"old"}, func() { rollOut(t, "upgrade", chart, "--set", agentImage, "--values", d.values) })
+	d.putDuring(t, []wire.FrameDBID{"old"}, func() { rollOut(t, "upgrade", chart, "--set", openAgents, "--values", d.values) })
 	waitForPhase(t, "on-tidb", "creating", "TiDB Operator has not looked at its PDGroup yet")
 	if exported := inPod(t, "node1", "export", nil); !strings.Contains(exported, "engine: tidb") {
 		t.Errorf("got\n%s\nwant the engine of on-tidb", exported)
@@ -264,7 +264,7 @@ func nodeFiles(t *testing.T, number, name string) []string {
 
 func (d *deployment) installAgain(t *testing.T) {
 	uninstall(t)
-	rollOut(t, "install", chart, "--set", agentImage, "--values", d.values)
+	rollOut(t, "install", chart, "--set", openAgents, "--values", d.values)
 }
 
 // adopt deletes all that the overlay for removal deletes, and the password. Only the buckets' folders remain.
@@ -276,7 +276,7 @@ func (d *deployment) adopt(t *testing.T) {
 		t.Fatalf("got %v, want the Raft log to be gone", left)
 	}
 
-	rollOut(t, "install", chart, "--set", agentImage, "--values", d.values)
+	rollOut(t, "install", chart, "--set", openAgents, "--values", d.values)
 	awaitMarks(t, "!bucket.framedb/site", "node1 true true node2 true true node3 true true")
 
 	for _, node := range nodeNames {

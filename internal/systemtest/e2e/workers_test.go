@@ -55,6 +55,7 @@ func createWorkersNamespace(t *testing.T) {
 	t.Helper()
 	must(t, "create", "namespace", workersNamespace)
 	must(t, "label", "namespace", workersNamespace, "pod-security.kubernetes.io/enforce=restricted")
+	giveToken(t, workersNamespace)
 	must(t, "apply", "-f", file(t, fmt.Sprintf(hostVolume, "usr", "/usr")+fmt.Sprintf(hostVolume, "packages", os.Getenv("E2E_PACKAGES"))))
 
 	t.Cleanup(func() {
@@ -63,12 +64,11 @@ func createWorkersNamespace(t *testing.T) {
 	})
 }
 
-// startWorkers applies an example as the manual does. patches are further ones for its overlay, and flags
-// further ones for deploy render.
-func startWorkers(t *testing.T, example, patches string, flags ...string) {
+// startWorkers applies an example as the manual does. patches are further ones for its overlay.
+func startWorkers(t *testing.T, example, patches string) {
 	t.Helper()
 	render := []string{"deploy", "render", "--overlay", example, "--namespace", workersNamespace, "--image", "localhost/worker:e2e"}
-	rendered := output(t, os.Getenv("E2E_BINARY"), append(render, flags...)...)
+	rendered := output(t, os.Getenv("E2E_BINARY"), render...)
 
 	dir := t.TempDir()
 	writeFile(t, filepath.Join(dir, "example.yaml"), rendered)
@@ -77,9 +77,9 @@ func startWorkers(t *testing.T, example, patches string, flags ...string) {
 }
 
 // runJob runs the overlay example-job to its end, and returns what its pods have printed.
-func runJob(t *testing.T, patches string, flags ...string) string {
+func runJob(t *testing.T, patches string) string {
 	t.Helper()
-	startWorkers(t, "example-job", patches, flags...)
+	startWorkers(t, "example-job", patches)
 	_, failed := kubectl("-n", workersNamespace, "wait", "job/shapes", "--for=condition=Complete", "--timeout=180s")
 
 	logs, err := kubectl("-n", workersNamespace, "logs", "-l", "app=shapes", "--tail=-1")

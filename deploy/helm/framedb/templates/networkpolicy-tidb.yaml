@@ -1,4 +1,4 @@
-{{- if and (include "framedb.enabled" .) .Values.networkPolicy }}
+{{- if include "framedb.enabled" . }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -6,3 +6,4 @@ labels:
 - pairs: {app.kubernetes.io/name: framedb}
 resources:
 - storage.yaml
+- networkpolicy.yaml

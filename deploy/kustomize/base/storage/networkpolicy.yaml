@@ -1,10 +1,8 @@
+# Closes the ports of PD, TiKV and TiDB that ask for no password. The agents need only the SQL port.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: framedb-tidb
-  namespace: framedb-storage
-  labels:
-    app.kubernetes.io/name: framedb
   annotations: # the instances outlive the agents, and so must their protection
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     kustomize.toolkit.fluxcd.io/prune: disabled

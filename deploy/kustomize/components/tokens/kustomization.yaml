@@ -1,4 +1,4 @@
-# The REST API asks for the tokens in the Secret framedb-tokens, which is made by hand: docs/kubernetes.md.
+# The agents also accept the tokens in the Secret framedb-tokens, which is made by hand: docs/kubernetes.md.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:

@@ -37,6 +37,8 @@ spec:
         env:
         - name: FRAMEDB_SOCKET
           value: /var/lib/framedb/sockets/agent.sock
+        - name: FRAMEDB_TOKEN_FILE
+          value: /etc/framedb/token/token
         resources:
           requests:
             cpu: 100m
@@ -53,8 +55,14 @@ spec:
         - name: sockets
           mountPath: /var/lib/framedb/sockets
           readOnly: true
+        - name: token
+          mountPath: /etc/framedb/token
+          readOnly: true
       volumes:
       - name: sockets
         persistentVolumeClaim:
           claimName: framedb-sockets
           readOnly: true
+      - name: token # the pods wait for this Secret: docs/kubernetes.md
+        secret:
+          secretName: framedb-token

@@ -29,6 +29,8 @@ spec:
         env:
         - name: FRAMEDB_SOCKET
           value: /var/lib/framedb/sockets/agent.sock
+        - name: FRAMEDB_TOKEN_FILE
+          value: /etc/framedb/token/token
         resources:
           requests:
             cpu: 100m
@@ -44,6 +46,9 @@ spec:
         - name: sockets
           mountPath: /var/lib/framedb/sockets
           readOnly: true
+        - name: token
+          mountPath: /etc/framedb/token
+          readOnly: true
         - name: program
           mountPath: /program
           readOnly: true
@@ -54,6 +59,9 @@ spec:
         persistentVolumeClaim:
           claimName: framedb-sockets
           readOnly: true
+      - name: token # the pods wait for this Secret: docs/kubernetes.md
+        secret:
+          secretName: framedb-token
       - name: program
         configMap:
           name: follow-shapes

@@ -48,6 +48,8 @@ spec:
         env:
         - name: FRAMEDB_SOCKET
           value: /var/lib/framedb/sockets/agent.sock
+        - name: FRAMEDB_TOKEN_FILE
+          value: /etc/framedb/token/token
         resources:
           requests:
             cpu: 100m
@@ -63,6 +65,9 @@ spec:
         - name: sockets
           mountPath: /var/lib/framedb/sockets
           readOnly: true
+        - name: token
+          mountPath: /etc/framedb/token
+          readOnly: true
         - name: program
           mountPath: /program
           readOnly: true
@@ -73,6 +78,9 @@ spec:
         persistentVolumeClaim:
           claimName: framedb-sockets
           readOnly: true
+      - name: token # the pods wait for this Secret: docs/kubernetes.md
+        secret:
+          secretName: framedb-token
       - name: program
         configMap:
           name: shapes
