@@ -35,6 +35,7 @@ type member struct {
 	log    *slog.Logger
 	// files is idle unless the instance is a bucket whose members keep its bodies.
 	files *buckets.Keeper
+	pages *pageChecker
 
 	// stored and server are what the current step has read.
 	stored copies.Stored
@@ -231,6 +232,9 @@ func (m *member) obey(ctx context.Context, view *state.View, own *copies.Member)
 		m.stopped = nil
 		report = m.attendRunning(ctx, view, own, notes)
 	default:
+		if err := m.makeRoom(ctx, view, own); err != nil {
+			return report, err
+		}
 		if report, err = m.describeStopped(ctx, own); err != nil {
 			return report, err
 		}
@@ -240,12 +244,32 @@ func (m *member) obey(ctx context.Context, view *state.View, own *copies.Member)
 	return report, nil
 }
 
+// makeRoom deletes the former databases of a stopped member, if its full copy does not fit beside them.
+func (m *member) makeRoom(ctx context.Context, view *state.View, own *copies.Member) error {
+	if !own.MayDiscard || m.stored.Row.Status.CompleteCopies < copies.Count-1 || !m.isCurrent(ctx, view) {
+		return nil
+	}
+
+	if m.stopped != nil && m.stopped.Ticket != "" {
+		m.stopped = nil
+	}
+	if err := m.server.Dir.SetAside(); err != nil {
+		return err
+	}
+	_, err := m.server.Dir.DeleteSetAside(m.stored.Record.MayDelete)
+	return err
+}
+
 // describeStopped reads the position of a stopped server, once.
 func (m *member) describeStopped(ctx context.Context, own *copies.Member) (copies.Report, error) {
 	m.running.reset()
 	if m.stopped == nil {
 		if m.stored.Reports[m.Node].State != copies.Failed { // that stays until a retry succeeds
 			m.report(ctx, copies.Report{Order: own.Order.Number, State: copies.Recovering})
+		}
+
+		if err := m.server.Dir.DeleteIncoming(); err != nil {
+			m.log.Warn("an interrupted full copy cannot be deleted", "err", err)
 		}
 
 		report, err := m.readDatabase(ctx)
@@ -275,7 +299,7 @@ func (m *member) readDatabase(ctx context.Context) (copies.Report, error) {
 	spec.Parameters = wire.StorageParameters{}
 	position, err := m.Host.Recover(ctx, m.folder, spec)
 
-	report.Ticket, report.UUID = ticket.Ticket, position.UUID
+	report.Ticket, report.UUID, report.NeedsCopy = ticket.Ticket, position.UUID, m.server.Dir.NeedsCopy()
 	report.Position = copies.Position{Era: ticket.Era, Seqno: position.Seqno}
 	return report, err
 }
@@ -284,6 +308,7 @@ func (m *member) readDatabase(ctx context.Context) (copies.Report, error) {
 func (m *member) report(ctx context.Context, report copies.Report) {
 	report.Term, report.Files = m.stored.Record.Term, m.filesReport()
 	if m.server.IsPlaced() {
+		m.pages.complete(&report, m.server.Dir, m.stored.Record.WantedCheck(m.Node))
 		report.Size = m.size(report.State)
 		report.Address, report.GaleraAddress = m.address(m.server.Ports.SQL), m.address(m.server.Ports.Group)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"slices"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/copies"
@@ -48,6 +49,7 @@ func (m *member) carryOut(ctx context.Context, own *copies.Member, notes galera.
 
 func (m *member) place(ctx context.Context, action copies.Action, notes galera.Notes) error {
 	m.stopped, m.refusal = nil, ""
+	defer m.pages.forget()
 	if err := m.Host.Place(ctx, m.folder); err != nil {
 		return err
 	}
@@ -122,8 +124,8 @@ func (m *member) start(ctx context.Context, own *copies.Member, notes galera.Not
 	return m.Host.Start(ctx, m.folder, m.stored.Row.StorageSpec, options, galera.Setup(notes.Password, m.passwords()))
 }
 
-// peers returns the addresses of the running members, and those that should give a full copy.
-// The active member should not, because a donor takes no writes.
+// peers returns the addresses of the running members, and those that may give a full copy.
+// The active member comes last, because a donor takes no writes.
 func (m *member) peers() (addresses []string, donors []wire.NodeName) {
 	record := &m.stored.Record
 	for _, other := range record.Members {
@@ -133,8 +135,12 @@ func (m *member) peers() (addresses []string, donors []wire.NodeName) {
 		}
 
 		addresses = append(addresses, report.GaleraAddress)
-		if other.Node != record.Active {
+		switch {
+		case report.Damage != "":
+		case other.Node == record.Active:
 			donors = append(donors, other.Node)
+		default:
+			donors = slices.Insert(donors, 0, other.Node)
 		}
 	}
 	return addresses, donors

@@ -21,7 +21,7 @@ type Store interface {
 	CatchUp(ctx context.Context) error
 }
 
-// Runner has three goroutines for each member on its node. The servers outlive it.
+// Runner has four goroutines for each member on its node. The servers outlive it.
 type Runner struct {
 	*agentparts.Copies
 	Node   wire.NodeName
@@ -43,12 +43,11 @@ func (r *Runner) Run(ctx context.Context) {
 			return
 		}
 
-		m := &member{Runner: r, folder: folder, log: r.Logger.With("framedb_id", folder.ID)}
-		m.files = r.Buckets.NewKeeper(m.log)
+		m := r.newMember(folder)
 		work.Go(func() {
 			defer attended.Delete(folder)
 			ctx, cancel := context.WithCancel(ctx)
-			job.Run(ctx, m.watchDisk, m.keepFiles, func(ctx context.Context) {
+			job.Run(ctx, m.watchDisk, m.keepFiles, m.pages.run, func(ctx context.Context) {
 				defer cancel()
 				m.run(ctx)
 			})
@@ -73,4 +72,9 @@ func (r *Runner) Run(ctx context.Context) {
 		}
 		_ = view.Changed(ctx)
 	}
+}
+
+func (r *Runner) newMember(folder galera.Folder) *member {
+	log := r.Logger.With("framedb_id", folder.ID)
+	return &member{Runner: r, folder: folder, log: log, files: r.Buckets.NewKeeper(log), pages: &pageChecker{log: log}}
 }

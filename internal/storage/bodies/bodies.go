@@ -113,8 +113,9 @@ type Bucket struct {
 	Judge *unreadable.Judge
 	// Overlay may be nil.
 	Overlay Overlay
-	// Pages may be nil.
-	Pages Pages
+	// Pages and Standbys may be nil.
+	Pages    Pages
+	Standbys Standbys
 }
 
 // Same reports whether connections that were opened for b also serve other. Either may be nil.

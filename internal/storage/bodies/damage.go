@@ -13,6 +13,13 @@ type Pages interface {
 	HasDamage() bool
 }
 
+// Standbys describes the other databases of a bucket, which may get three copies at any time. Its methods must not block.
+type Standbys interface {
+	HasStandbys() bool
+	// AwaitsStandby reports whether one of them is expected to replace a database with a damaged page.
+	AwaitsStandby() bool
+}
+
 // BareEntry is the name of the only user entry of an object whose metadata a rebuild could not read.
 const BareEntry = "framedb-metadata-lost"
 

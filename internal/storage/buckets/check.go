@@ -25,8 +25,15 @@ const (
 // Errors: those of bodies.Catalogs, ErrCorrupt for a damaged database. What else the check finds is in the report.
 func (s *Service) Check(ctx context.Context, p *wire.PersistentInstance, progress func(wire.BackupProgress)) (report wire.BucketCheck, err error) {
 	start := time.Now()
+
+	var replaced int64
+	if isDamaged, err := s.checkMemberPages(ctx, p); err != nil {
+		return report, err
+	} else if isDamaged {
+		replaced++
+	}
+
 	err = s.Catalog(ctx, p.ID, func(catalog bodies.Catalog) (err error) {
-		var replaced int64
 		report, err = Check(ctx, s.checkerOf(p, catalog, func(bodies.Entry) { replaced++ }), s.Dir(p), progress)
 		report.Replaced = replaced
 		return err

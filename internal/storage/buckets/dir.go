@@ -14,6 +14,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/buffers"
 	"github.com/framedb/framedb/internal/disk/atomicfile"
+	"github.com/framedb/framedb/internal/disk/uncached"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/objectcache"
 )
@@ -174,7 +175,7 @@ func (d *Dir) Open(_ context.Context, s bodies.Section) (io.ReadCloser, error) {
 	}
 
 	if s.Doubt || s.Check {
-		return readDirectly(f), nil
+		return uncached.NewReader(f), nil
 	}
 	return f, nil
 }

@@ -9,12 +9,14 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/copies"
+	"github.com/framedb/framedb/internal/storage/galera"
 )
 
 // MemberDatabases is the driver of the databases of members on this node. See galera.Host.
 type MemberDatabases interface {
 	HasDatabaseOf(id wire.FrameDBID, bucket string) bool
 	Release(ctx context.Context, id wire.FrameDBID, bucket string, inFolder bool) error
+	Observe(ctx context.Context, f galera.Folder) (galera.Server, error)
 }
 
 // HasFilesOn reports whether a node keeps the bodies of a bucket, alone or as one of three members.

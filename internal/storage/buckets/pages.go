@@ -2,15 +2,19 @@ package buckets
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/storage/copies"
+	"github.com/framedb/framedb/internal/storage/galera"
 	"github.com/framedb/framedb/internal/storage/startfault"
 )
 
@@ -19,6 +23,8 @@ const (
 	damagedFile = "database-damaged"
 	// recheckInterval is how long a finding outlasts a repair of which this agent has not learned.
 	recheckInterval = time.Hour
+	// handoverTimeout is how long calls wait for a standby to replace the member with a damaged page.
+	handoverTimeout = time.Minute
 )
 
 // damagedDatabases remembers the buckets in whose databases this agent has met a damaged page.
@@ -29,7 +35,14 @@ type damagedDatabases struct {
 
 type pageNote struct {
 	created uint64 // the create index of the bucket, which a rebuild changes
-	at      time.Time
+	url     string // that of the active member, if the bucket has three copies
+	// since is when the damage was first met, and at when it was last met.
+	since, at time.Time
+}
+
+// isAbout reports whether a note is about the database that serves a bucket now.
+func (n pageNote) isAbout(p *wire.PersistentInstance) bool {
+	return n.created == p.CreateIndex && (!p.HasCopies() || n.url == p.Status.URL)
 }
 
 func (d *damagedDatabases) noteOf(p *wire.PersistentInstance) (note pageNote, isDamaged bool) {
@@ -37,7 +50,7 @@ func (d *damagedDatabases) noteOf(p *wire.PersistentInstance) (note pageNote, is
 	defer d.mu.Unlock()
 
 	note, found := d.notes[p.ID]
-	return note, found && note.created == p.CreateIndex
+	return note, found && note.isAbout(p)
 }
 
 func (d *damagedDatabases) add(p *wire.PersistentInstance) {
@@ -47,7 +60,13 @@ func (d *damagedDatabases) add(p *wire.PersistentInstance) {
 	if d.notes == nil {
 		d.notes = map[wire.FrameDBID]pageNote{}
 	}
-	d.notes[p.ID] = pageNote{created: p.CreateIndex, at: time.Now()}
+
+	note, found := d.notes[p.ID]
+	if !found || !note.isAbout(p) {
+		note = pageNote{created: p.CreateIndex, url: p.Status.URL, since: time.Now()}
+	}
+	note.at = time.Now()
+	d.notes[p.ID] = note
 }
 
 // forgetBefore keeps a note that was made during a check which began at start.
@@ -58,7 +77,7 @@ func (d *damagedDatabases) forgetBefore(id wire.FrameDBID, start time.Time) {
 	maps.DeleteFunc(d.notes, func(other wire.FrameDBID, note pageNote) bool { return other == id && !note.at.After(start) })
 }
 
-// pages implements bodies.Pages.
+// pages implements bodies.Pages and bodies.Standbys.
 type pages struct {
 	s  *Service
 	id wire.FrameDBID
@@ -81,6 +100,46 @@ func (g pages) NoteDamage() {
 func (g pages) HasDamage() bool {
 	p, found := g.row()
 	return found && g.s.hasDamagedDatabase(p)
+}
+
+func (g pages) HasStandbys() bool {
+	p, found := g.row()
+	return found && p.HasCopies()
+}
+
+func (g pages) AwaitsStandby() bool {
+	p, found := g.row()
+	if !found {
+		return false
+	}
+	if note, isNoted := g.s.damagedDatabases.noteOf(p); isNoted && time.Since(note.since) > handoverTimeout {
+		return false
+	}
+
+	isIntactStandby := func(m wire.StorageMember) bool { return m.Complete && "mysql://"+m.Address != p.Status.URL }
+	return slices.ContainsFunc(p.Members, isIntactStandby)
+}
+
+// checkMemberPages reads the pages of this node's member of a bucket. The member reports the damage that it finds.
+func (s *Service) checkMemberPages(ctx context.Context, p *wire.PersistentInstance) (isDamaged bool, err error) {
+	if own, _ := copies.MemberOn(p, s.cfg.Node); !own.Synced || s.cfg.Members == nil {
+		return false, nil
+	}
+
+	stored, err := copies.Load(s.cfg.View(), p)
+	if err != nil {
+		return false, err
+	}
+	server, err := s.cfg.Members.Observe(ctx, galera.Folder{ID: p.ID, Identity: stored.Record.Identity})
+	if err != nil {
+		return false, err
+	}
+
+	err = server.Dir.Check(ctx)
+	if _, isDamaged = errors.AsType[galera.DamageError](err); isDamaged {
+		return true, nil
+	}
+	return false, err
 }
 
 func (s *Service) hasDamagedDatabase(p *wire.PersistentInstance) bool {
@@ -146,7 +205,7 @@ func (s *Service) recheckDatabases(ctx context.Context) {
 
 func (s *Service) databaseFindings() (list []wire.Finding) {
 	for _, p := range s.cfg.View().PersistentInstances() {
-		if !s.hasDamagedDatabase(p) {
+		if !s.hasDamagedDatabase(p) || (pages{s, p.ID}).AwaitsStandby() {
 			continue
 		}
 

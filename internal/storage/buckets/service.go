@@ -173,6 +173,7 @@ func (s *Service) Bucket(p *wire.PersistentInstance) (*bodies.Bucket, error) {
 
 	bucket := &bodies.Bucket{ID: p.ID, Identity: p.Bodies.Identity, Node: p.Bodies.Node, Limit: Limit(p), Overlay: s.links.Overlay(p.ID)}
 	bucket.CreateIndex, bucket.Judge, bucket.Pages = p.CreateIndex, &s.judge, pages{s, p.ID}
+	bucket.Standbys = pages{s, p.ID}
 	bucket.AdmitLarge = func() error { return admitLarge(s.cfg.Features) }
 
 	if p.Bodies.Store == "" { // a store has no records, and each unused version would cost a request

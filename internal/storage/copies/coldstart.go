@@ -73,7 +73,7 @@ func (d *decider) coldStart() Wait {
 
 	newest := trusted[0]
 	for _, m := range trusted {
-		if d.Reports[m.Node].Position.Seqno > d.Reports[newest.Node].Position.Seqno {
+		if d.Reports[m.Node].startsBefore(d.Reports[newest.Node]) {
 			newest = m
 		}
 	}
@@ -86,6 +86,14 @@ func (d *decider) coldStart() Wait {
 
 	d.beginEra(newest, trusted)
 	return Wait{ForMember, newest.Node}
+}
+
+// startsBefore reports whether a stopped member should begin an era rather than another. A damaged one could give no full copy.
+func (r Report) startsBefore(other Report) bool {
+	if r.Position.Seqno != other.Position.Seqno {
+		return r.Position.Seqno > other.Position.Seqno
+	}
+	return r.Damage == "" && !r.NeedsCopy && (other.Damage != "" || other.NeedsCopy)
 }
 
 // stopAll stops the servers that have found no primary component. It returns a member that has not come to rest, or "".

@@ -183,7 +183,7 @@ func (c *Coordinator) store(ctx context.Context, s *Stored, record Record, statu
 
 // complete adds the facts that depend on time.
 func (t *timers) complete(facts *Facts, record *Record, now time.Time) {
-	facts.WithoutPrimary, facts.NewTicket = now.Sub(t.primarySeen), rand.Text()
+	facts.Now, facts.WithoutPrimary, facts.NewTicket = now, now.Sub(t.primarySeen), rand.Text()
 	facts.Resting, facts.Stuck = map[wire.NodeName]bool{}, map[wire.NodeName]bool{}
 
 	known := t.members

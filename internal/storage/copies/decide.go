@@ -30,6 +30,8 @@ type Facts struct {
 	Free []wire.NodeName
 	// WithoutPrimary is how long no primary component has been seen.
 	WithoutPrimary time.Duration
+	// Now is the leader's time.
+	Now time.Time
 	// NewTicket is a random text, in case that a ticket is given.
 	NewTicket string
 	// Recoveries counts the recoveries of Raft so far.
@@ -63,9 +65,11 @@ func Decide(old Record, facts Facts) Decision {
 	d.notePrimary(view)
 	d.chooseActive(view)
 	d.replaceOne()
+	d.requestChecks()
 	d.restartOneOutdated()
 	d.restartStuck()
 	d.joinOne()
+	d.renewOne()
 	return Decision{Record: d.Record, HasPrimary: true}
 }
 
@@ -104,16 +108,17 @@ func (d *decider) completeOthers(node wire.NodeName) (n int) {
 	return n
 }
 
-// isWhole reports whether a member is complete, and has all files of its bucket too.
+// isWhole reports whether a member is sound, and has all files of its bucket too.
 func (d *decider) isWhole(m *Member) bool {
 	report, _ := d.report(m)
-	return d.isComplete(m) && report.Files.Lacks == ""
+	return d.isSound(m) && report.Files.Lacks == ""
 }
 
 // othersFor counts the other members that could stand in for one that moves. A move to the same node keeps its files.
 func (d *decider) othersFor(m *Member, target wire.NodeName) (n int) {
 	if target == m.Node {
-		return d.completeOthers(m.Node)
+		n, _ = d.soundOthers(m)
+		return n
 	}
 
 	for i := range d.Members {
@@ -203,11 +208,14 @@ const (
 	fit unfitness = iota
 	draining
 	aboutToStop
+	damaged
 	gone
 )
 
 func (d *decider) unfitness(m *Member) unfitness {
 	switch report, _ := d.report(m); {
+	case report.Damage != "":
+		return damaged
 	case m.MoveTo != "" || report.Outdated:
 		return aboutToStop
 	case d.Draining[m.Node]:
@@ -234,7 +242,10 @@ func (d *decider) replaceOne() {
 }
 
 // lacksRoom reports whether a member needs a full copy that does not fit on its disk.
-func (d *decider) lacksRoom(m *Member) bool { return m.Ticket == "" && d.Cramped[m.Node] }
+func (d *decider) lacksRoom(m *Member) bool {
+	report, _ := d.report(m)
+	return (m.Ticket == "" || report.NeedsCopy) && d.Cramped[m.Node]
+}
 
 // freeFor returns the nodes that could replace a member. Another member's pending move has its target first.
 func (d *decider) freeFor(m *Member) []wire.NodeName {
@@ -287,7 +298,7 @@ func (d *decider) joinOne() {
 			// A full copy would replace the only disk that has its last writes.
 		case !m.Away:
 			// A stopped member in the view shows that the view is outdated. There may be no running member to join.
-		case report.State == Stopped && !d.Resting[m.Node] && !d.lacksRoom(m) && next == nil:
+		case report.State == Stopped && !d.Resting[m.Node] && !d.lacksRoom(m) && !d.lacksDonor(m) && next == nil:
 			next = m
 		}
 	}

@@ -101,7 +101,7 @@ func (w *world) mend(n *node) {
 	}
 }
 
-// diskFault copies a disk, wipes it, or swaps it for its copy.
+// diskFault copies a disk, flips a bit on it, wipes it, or swaps it for its copy.
 func (w *world) diskFault() {
 	if w.record.Origin != "" && w.record.Solo && w.record.ForcedAt.IsZero() {
 		return // there is only one copy
@@ -110,6 +110,11 @@ func (w *world) diskFault() {
 	n := w.nodes[w.random.IntN(len(w.nodes))]
 	if n.spare == nil || w.random.IntN(3) == 0 {
 		n.spare = n.disk.clone()
+		return
+	}
+
+	if w.random.IntN(4) == 0 {
+		w.flipBit(n)
 		return
 	}
 
@@ -123,6 +128,18 @@ func (w *world) diskFault() {
 		w.note("%s gets its other disk", n.name)
 		n.disk, n.spare = *n.spare, n.disk.clone()
 	}
+}
+
+func (w *world) flipBit(n *node) {
+	w.note("a bit flips on %s", n.name)
+	n.disk.hasBadPage = n.disk.uuid != ""
+}
+
+// hasLostAllIntactCopies reports whether damage is known, and no member has a trusted database without it.
+func (w *world) hasLostAllIntactCopies() bool {
+	isMarked := func(m Member) bool { return w.node(m.Node).disk.isMarked }
+	isIntact := func(m Member) bool { return !isMarked(m) && w.record.Trusts(&m, w.stoppedReport(w.node(m.Node))) }
+	return slices.ContainsFunc(w.record.Members, isMarked) && !slices.ContainsFunc(w.record.Members, isIntact)
 }
 
 func (w *world) isWhole() bool {
@@ -142,8 +159,12 @@ func (w *world) settle() bool {
 		w.mend(n)
 	}
 
+	return w.workUntil(w.isWhole)
+}
+
+func (w *world) workUntil(isDone func() bool) bool {
 	for range 3000 {
-		if w.work(); w.isWhole() {
+		if w.work(); isDone() {
 			return true
 		}
 	}
@@ -200,7 +221,7 @@ func runModel(seed uint64, flaw flaw) error {
 		}
 	}
 
-	for advised := 0; !w.settle() && w.violation == nil; advised++ {
+	for advised := 0; !w.settle() && w.violation == nil && !w.hasLostAllIntactCopies(); advised++ {
 		// After a recovery, a member that was never placed looks like one whose disk is not mounted.
 		lacksDirectory := slices.ContainsFunc(w.record.Members, func(m Member) bool { return !w.node(m.Node).disk.placed })
 		if mayNeedHelp := breaksDisks || (w.recoveries > 0 && lacksDirectory); !mayNeedHelp || advised > 2*Count {
@@ -210,6 +231,10 @@ func runModel(seed uint64, flaw flaw) error {
 		}
 	}
 
+	return w.result(seed)
+}
+
+func (w *world) result(seed uint64) error {
 	if w.violation != nil {
 		last := w.trace[max(0, w.violatedAt-40):w.violatedAt]
 		return fmt.Errorf("seed %d: %w\n%s", seed, w.violation, strings.Join(last, "\n"))
@@ -224,8 +249,10 @@ func TestModelKeepsThePromises(t *testing.T) {
 
 	seed, end := uint64(0), time.Now().Add(soaktest.Length(t))
 	for ; seed < seedsOfTheGate || time.Now().Before(end); seed++ {
-		if err := runModel(seed, noFlaw); err != nil {
-			t.Fatal(err)
+		for _, run := range []func(uint64, flaw) error{runModel, runFlippedBits} {
+			if err := run(seed, noFlaw); err != nil {
+				t.Fatal(err)
+			}
 		}
 	}
 	t.Logf("the seeds 0 to %d have passed", seed-1)
@@ -234,18 +261,20 @@ func TestModelKeepsThePromises(t *testing.T) {
 func TestModelNeedsEachRule(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
+		run  func(uint64, flaw) error
 		flaw flaw
 		want string
 	}{
-		"with pc.recovery":            {withPCRecovery, "loss:"},
-		"without tickets":             {withoutTickets, "fork:"},
-		"without writers":             {withoutWriters, "loss:"},
-		"without noticing a recovery": {withoutRecoveries, "loss:"},
+		"with pc.recovery":            {runModel, withPCRecovery, "loss:"},
+		"without tickets":             {runModel, withoutTickets, "fork:"},
+		"without writers":             {runModel, withoutWriters, "loss:"},
+		"without noticing a recovery": {runModel, withoutRecoveries, "loss:"},
+		"without verifying pages":     {runFlippedBits, withoutVerifying, "spread:"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			// The odd seeds break no disk. About one in 140 of them forks without tickets.
 			for seed := uint64(1); seed < 2000; seed += 2 {
-				if err := runModel(seed, c.flaw); err != nil && strings.Contains(err.Error(), c.want) {
+				if err := c.run(seed, c.flaw); err != nil && strings.Contains(err.Error(), c.want) {
 					t.Log(strings.SplitN(err.Error(), "\n", 2)[0])
 					return
 				}

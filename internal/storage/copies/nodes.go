@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/peers/raftterm"
@@ -130,7 +131,7 @@ func IsEnding(row *wire.PersistentInstance) bool {
 // Facts returns the facts of an instance that need no memory of earlier ones.
 func (n Nodes) Facts(view *state.View, s *Stored) Facts {
 	facts := Facts{
-		Reports: s.Reports, Alive: n.Alive, Recoveries: raftterm.Recoveries(n.RaftTerm),
+		Reports: s.Reports, Alive: n.Alive, Recoveries: raftterm.Recoveries(n.RaftTerm), Now: time.Now(),
 		IsBucket: s.Row.Bodies != nil, HasFiles: s.Row.HasFilesOnMembers(),
 		Draining: map[wire.NodeName]bool{}, Lost: map[wire.NodeName]bool{}, Cramped: map[wire.NodeName]bool{},
 	}

@@ -12,7 +12,7 @@ import (
 // Count is the number of members of an instance.
 const Count = 3
 
-// Record is what Raft keeps about the members of one instance. Its JSON is part of data format 13.
+// Record is what Raft keeps about the members of one instance. Its JSON is part of the data format.
 type Record struct {
 	// Identity is random. It tells this instance from an earlier one of the same name.
 	Identity string `json:"identity"`
@@ -66,6 +66,13 @@ type Member struct {
 	Away bool `json:"away,omitempty"`
 	// MoveTo is the node that replaces this member as soon as that is safe.
 	MoveTo wire.NodeName `json:"move_to,omitempty"`
+
+	// Awaits is the number of the check that the others must pass before this member's database is replaced, or 0.
+	Awaits uint64 `json:"awaits,omitempty"`
+	// MayDiscard says that the member needs the room of its former databases, and that two others have passed that check.
+	MayDiscard bool `json:"may_discard,omitempty"`
+	// RenewedAt is when it was last placed again because of damage.
+	RenewedAt time.Time `json:"renewed_at,omitzero"`
 }
 
 // Position says how far a database has come.
@@ -118,6 +125,12 @@ type Report struct {
 	UUID   string `json:"uuid,omitempty"`
 	// Position is exact for a stopped server. For a running one, it has the era, and a seqno that is synced.
 	Position Position `json:"position,omitzero"`
+
+	// Damage says what is proven to be wrong with its database. Passed is the latest check that it has passed: see Member.Awaits.
+	Damage string `json:"damage,omitempty"`
+	Passed uint64 `json:"passed,omitempty"`
+	// NeedsCopy says that Galera has given up the database of a stopped server, as after a lost vote.
+	NeedsCopy bool `json:"needs_copy,omitempty"`
 
 	// Term is the latest term that the agent has seen, and Open whether its server takes queries in it.
 	Term uint64 `json:"term,omitempty"`

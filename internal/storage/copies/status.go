@@ -79,12 +79,16 @@ func (d *decider) describeMember(id wire.FrameDBID, m *Member) (reason, command 
 		return "it is starting or stopping", ""
 	case report.State == Failed && m.Node == d.Origin && d.UUID == "":
 		return report.Problem, ""
+	case report.Damage != "" && (report.State != Failed || d.completeOthers(m.Node) > 0):
+		return d.describeDamage(id, m)
 	case report.State == Failed:
 		return report.Problem, move + " --to " + string(m.Node)
 	case report.State == Recovering:
 		return "it is recovering its database", ""
 	case report.State == Stopped && d.lacksRoom(m):
 		return "its disk lacks the room for a full copy: free space there, or give the tag another node", ""
+	case report.State == Stopped && d.completeOthers(m.Node) > 0 && d.lacksDonor(m):
+		return "it needs a full copy, and waits for members whose pages are intact", ""
 	case report.State == Stopped:
 		return cmp.Or(report.Problem, "it waits for its start"), ""
 	case report.State == Running && (!report.Primary || m.Away):
@@ -141,6 +145,10 @@ func (d *decider) onlyConnected() (only *Member) {
 }
 
 func (d *decider) describeAlone(id wire.FrameDBID, alone *Member) string {
+	if report, _ := d.report(alone); report.Damage != "" {
+		return d.describeDamagedAlone(id, alone)
+	}
+
 	reason := fmt.Sprintf("only the member on %s is complete, and it takes no queries without a second one", alone.Node)
 	for i := range d.Members {
 		m := &d.Members[i]
@@ -152,4 +160,18 @@ func (d *decider) describeAlone(id wire.FrameDBID, alone *Member) string {
 		}
 	}
 	return reason
+}
+
+// describeDamagedAlone offers the choice between the last writes and a damaged page.
+func (d *decider) describeDamagedAlone(id wire.FrameDBID, alone *Member) string {
+	reason := fmt.Sprintf("only the member on %s is complete, and it gives no full copy, because its database is damaged", alone.Node)
+	if d.hasDatabaseBeside(alone.Node) {
+		reason += fmt.Sprintf(". If no other member can join it, run `%s --force`, which gives up the writes that only it has",
+			MoveCommand(id, d.IsBucket, alone.Node))
+	} else {
+		reason += ". " + noOtherDatabase
+	}
+
+	other := d.leastUseful([]*Member{alone}, alone)
+	return reason + fmt.Sprintf(". To go on with the damaged copy alone, run `%s --force`", MoveCommand(id, d.IsBucket, other))
 }

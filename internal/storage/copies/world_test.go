@@ -56,6 +56,7 @@ const (
 	withoutTickets
 	withoutWriters
 	withoutRecoveries
+	withoutVerifying
 )
 
 type node struct {
@@ -67,6 +68,7 @@ type node struct {
 	disk     disk
 	spare    *disk // an earlier state of the disk
 	server   *server
+	passed   uint64 // Report.Passed
 }
 
 type disk struct {
@@ -76,6 +78,9 @@ type disk struct {
 	ticketEra  uint64
 	uuid       string
 	commits    []int
+	// hasBadPage is the truth, and isMarked what the member knows.
+	hasBadPage, isMarked bool
+	needsCopy            bool
 	// lastView is what pc.recovery would have saved.
 	lastView []wire.NodeName
 }
@@ -239,7 +244,7 @@ func (w *world) galera(n *node) {
 
 	var donor *node
 	for _, other := range w.nodes {
-		if o := other.server; o != nil && o.group != nil && o.era == s.era && !o.isCopying {
+		if o := other.server; o != nil && o.group != nil && o.era == s.era && !o.isCopying && (donor == nil || !other.disk.isMarked) {
 			donor = other
 		}
 	}
@@ -250,13 +255,35 @@ func (w *world) galera(n *node) {
 	case donor == nil:
 	case s.isCopying && s.group == nil:
 		w.end(n, false)
+	case s.isCopying && donor.disk.hasBadPage && w.flaw != withoutVerifying:
+		w.note("%s finds a bad page, and gives no copy", donor.name)
+		donor.disk.isMarked = true
+		w.end(n, false)
 	case s.isCopying:
-		s.commits, s.isCopying, s.answers = slices.Clone(donor.server.commits), false, true
-		n.disk.uuid = s.group.uuid
-		n.sync()
-		w.note("%s has a full copy", n.name)
+		w.finishCopy(n, donor)
 	default:
 		w.join(n, donor.server)
+	}
+}
+
+func (w *world) finishCopy(n, donor *node) {
+	s := n.server
+	s.commits, s.isCopying, s.answers = slices.Clone(donor.server.commits), false, true
+	n.disk.uuid, n.disk.ticket = s.group.uuid, ""
+	n.disk.hasBadPage, n.disk.isMarked, n.disk.needsCopy = donor.disk.hasBadPage, false, false
+	n.sync()
+
+	w.note("%s has a full copy", n.name)
+	if n.disk.hasBadPage {
+		w.fail("spread: %s has got the bad page of %s", n.name, donor.name)
+	}
+}
+
+// check reads the pages of a member, as the slow check does at any time.
+func (w *world) check(n *node) {
+	n.disk.isMarked = n.disk.hasBadPage
+	if !n.disk.hasBadPage {
+		n.passed = w.record.WantedCheck(n.name)
 	}
 }
 
@@ -270,8 +297,8 @@ func (w *world) join(n *node, donor *server) {
 
 	s.group, s.rejoinedOpen = donor.group, s.open
 	w.changeView(s.group)
-	if !s.answers && (!isSameHistory || w.random.IntN(4) == 0) {
-		s.isCopying, n.disk.ticket, n.disk.commits = true, "", nil
+	if !s.answers && (!isSameHistory || n.disk.needsCopy || w.random.IntN(4) == 0) {
+		s.isCopying, n.disk.needsCopy = true, true
 		w.note("%s begins a full copy", n.name)
 		return
 	}
@@ -312,7 +339,9 @@ func (w *world) stoppedReport(n *node) Report {
 	if n.disk.ticket == "" || n.disk.ticketEra == 0 {
 		return Report{State: Stopped}
 	}
-	return Report{State: Stopped, Ticket: n.disk.ticket, UUID: n.disk.uuid, Position: Position{n.disk.ticketEra, int64(len(n.disk.commits))}}
+
+	position := Position{n.disk.ticketEra, int64(len(n.disk.commits))}
+	return Report{State: Stopped, Ticket: n.disk.ticket, UUID: n.disk.uuid, Position: position, NeedsCopy: n.disk.needsCopy}
 }
 
 // agent is one step of package member.
@@ -339,6 +368,14 @@ func (w *world) agent(n *node) {
 		report.State = Starting
 	default:
 		report = w.attend(n, own)
+	}
+
+	if w.flaw != withoutVerifying && w.random.IntN(8) == 0 {
+		w.check(n)
+	}
+	report.Passed = n.passed
+	if n.disk.isMarked {
+		report.Damage = "a bad page"
 	}
 
 	// The report may be lost, as when there is no leader.
@@ -368,7 +405,7 @@ func (w *world) carryOut(n *node, own *Member) {
 		n.disk = disk{placed: true, order: own.Order.Number, era: w.record.Era, uuid: fmt.Sprint("history", w.next())}
 		w.start(n, &group{era: w.record.Era, uuid: n.disk.uuid})
 	case action == Bootstrap && isTrusted && found.Position == own.Checked:
-		n.disk.era, n.disk.ticketEra = w.record.Era, w.record.Era
+		n.disk.era, n.disk.ticketEra, n.disk.needsCopy = w.record.Era, w.record.Era, false
 		w.start(n, &group{era: w.record.Era, uuid: n.disk.uuid})
 	case action == Join && isTrusted:
 		n.disk.era, n.disk.ticketEra = w.record.Era, w.record.Era

@@ -19,7 +19,10 @@ import (
 //	member.json                 Notes
 //	galera.pem                  the instance's certificate and key
 //	probe                       shows that the disk does not hang
+//	check.json                  where the slow check of the pages goes on
 //	data/framedb-ticket         Ticket
+//	data/framedb-damage         Dir.Damage
+//	data.incoming/              a full copy that is being received
 //	data.era-ERA.TIME/          a database that was set aside
 const (
 	dataName        = "data"
@@ -27,6 +30,10 @@ const (
 	certificateName = "galera.pem"
 	probeName       = "probe"
 	ticketName      = "framedb-ticket"
+	damageName      = "framedb-damage"
+	bookmarkName    = "check.json"
+	logName         = "mariadbd.log"
+	incomingName    = "data.incoming"
 	setAsidePrefix  = "data.era-"
 	grastateName    = "grastate.dat"
 )
@@ -130,17 +137,30 @@ func writeJSON(path string, value any) error {
 // SetAside renames a stopped member's database, if it has a ticket. Without one it was never complete,
 // or a full copy has begun to replace it, so it is deleted.
 func (d Dir) SetAside() error {
-	ticket, unreadable := d.Ticket()
-	if unreadable == nil && ticket.Ticket == "" {
+	if err := d.DeleteIncoming(); err != nil {
+		return err
+	}
+
+	aside, isComplete := d.asidePath()
+	if !isComplete {
 		return os.RemoveAll(d.join(dataName))
 	}
 
-	name := fmt.Sprintf("%s%d.%s", setAsidePrefix, ticket.Era, time.Now().UTC().Format("20060102T150405.000Z"))
-	if err := os.Rename(d.join(dataName), d.join(name)); err != nil {
+	if err := os.Rename(d.join(dataName), aside); err != nil {
 		return err
 	}
 	return atomicfile.SyncDir(string(d))
 }
+
+// asidePath returns where the database should be set aside. One whose ticket cannot be read may be complete.
+func (d Dir) asidePath() (path string, isComplete bool) {
+	ticket, unreadable := d.Ticket()
+	name := fmt.Sprintf("%s%d.%s", setAsidePrefix, ticket.Era, time.Now().UTC().Format("20060102T150405.000Z"))
+	return d.join(name), unreadable != nil || ticket.Ticket != ""
+}
+
+// DeleteIncoming deletes what an interrupted full copy has left. The server must be stopped, or be the one that asks for a copy.
+func (d Dir) DeleteIncoming() error { return os.RemoveAll(d.join(incomingName)) }
 
 // DeleteSetAside deletes the databases that were set aside, if their era allows it. It reports whether any are left.
 func (d Dir) DeleteSetAside(mayDelete func(era uint64) bool) (hasMore bool, err error) {
@@ -164,7 +184,17 @@ func (d Dir) DeleteSetAside(mayDelete func(era uint64) bool) (hasMore bool, err 
 	return hasMore, nil
 }
 
-var savedSeqno = regexp.MustCompile(`(?m)^seqno:.*$`)
+var (
+	savedSeqno  = regexp.MustCompile(`(?m)^seqno:.*$`)
+	clearedUUID = regexp.MustCompile(`(?m)^uuid:\s*[-0]+$`)
+)
+
+// NeedsCopy reports whether Galera has given up the database of a stopped server. It does that when the other
+// members vote it out, and when a transfer fails.
+func (d Dir) NeedsCopy() bool {
+	saved, _ := os.ReadFile(d.join(dataName, grastateName)) // then Galera decides at the start
+	return clearedUUID.Match(saved)
+}
 
 // PrepareState makes Galera start at the position that InnoDB has, whatever it saved when it stopped.
 func (d Dir) PrepareState(options Options) error {

@@ -1,6 +1,7 @@
 package galera
 
 import (
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"net"
@@ -48,6 +49,12 @@ type Options struct {
 // ClusterName keeps the members of other instances and eras apart. Galera allows 32 characters.
 func ClusterName(identity string, era uint64) string { return fmt.Sprintf("%s-%d", identity, era) }
 
+// nodeName returns a node's name in Galera, which allows 31 characters, and finds a donor by the beginning of its name.
+func nodeName(node wire.NodeName) string {
+	sum := sha256.Sum256([]byte(node))
+	return fmt.Sprintf("%.18s-%x", node, sum[:6])
+}
+
 // Lines returns the end of a member's configuration file. Its paths are relative to the data directory,
 // because Galera's options have no quoting.
 func (o Options) Lines(f Folder, s *Server) []string {
@@ -67,13 +74,13 @@ func (o Options) Lines(f Folder, s *Server) []string {
 
 	var donors string
 	for _, node := range o.Donors {
-		donors += string(node) + "," // the last comma allows any other donor
+		donors += nodeName(node) + "," // the last comma allows any other donor
 	}
 
 	lines := []string{
 		"wsrep_cluster_name=" + ClusterName(f.Identity, o.Era),
 		`wsrep_cluster_address="gcomm://` + strings.Join(o.Peers, ",") + `"`,
-		"wsrep_node_name=" + string(o.Node),
+		"wsrep_node_name=" + nodeName(o.Node),
 		"wsrep_node_address=" + at(s.Ports.Group),
 		"wsrep_node_incoming_address=" + string(o.Node) + ":" + strconv.Itoa(s.Ports.SQL), // Status.View reads the names
 		`wsrep_provider_options="` + strings.Join(provider, ";") + `"`,

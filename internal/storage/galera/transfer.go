@@ -129,6 +129,10 @@ func (t *transfer) donate(ctx context.Context) error {
 		return t.tell("done " + t.state)
 	}
 
+	if damage := t.dir.Damage(); damage != "" {
+		return DamageError{damage}
+	}
+
 	state, err := t.flushTables(ctx)
 	if err != nil {
 		return err
@@ -136,8 +140,8 @@ func (t *transfer) donate(ctx context.Context) error {
 
 	out := bufio.NewWriterSize(impatient{conn}, 1<<20)
 	fmt.Fprintln(out, kindFull, state)
-	if err := errors.Join(writeDatabase(out, t.dir.join(dataName)), out.Flush()); err != nil {
-		return err
+	if err := errors.Join(writeDatabase(ctx, out, t.dir.join(dataName)), out.Flush()); err != nil {
+		return t.dir.noteDamage(err)
 	}
 	return errors.Join(t.tell("continue"), t.tell("done "+state))
 }
@@ -185,7 +189,7 @@ func (t *transfer) join(ctx context.Context) error {
 	switch kind {
 	case kindIncremental:
 	case kindFull:
-		if err := replaceDatabase(in, t.dir.join(dataName)); err != nil {
+		if err := t.dir.replaceDatabase(in); err != nil {
 			return err
 		}
 	default:

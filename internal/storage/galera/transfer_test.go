@@ -10,11 +10,15 @@ import (
 	"maps"
 	"net"
 	"os"
+	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 	"testing/fstest"
 
 	"pgregory.net/rapid"
+
+	"github.com/framedb/framedb/client/wire"
 )
 
 func must(t rapid.TB, err error) {
@@ -35,8 +39,10 @@ func newDir(t *testing.T, files map[string]string) Dir {
 	return dir
 }
 
-func filesOf(t *testing.T, dir Dir) map[string]string {
-	files, data := map[string]string{}, os.DirFS(dir.join(dataName))
+func filesOf(t *testing.T, dir Dir) map[string]string { return filesIn(t, dir.join(dataName)) }
+
+func filesIn(t *testing.T, path string) map[string]string {
+	files, data := map[string]string{}, os.DirFS(path)
 	must(t, fs.WalkDir(data, ".", func(name string, entry fs.DirEntry, err error) error {
 		if err == nil && !entry.IsDir() {
 			content, _ := fs.ReadFile(data, name)
@@ -54,20 +60,72 @@ func TestFullCopyReplacesTheDatabaseAndNeverLooksCompleteWhenCut(t *testing.T) {
 		donated[ticketName], donated[grastateName] = "the donor's", "the donor's"
 
 		var archive bytes.Buffer
-		must(r, writeDatabase(&archive, newDir(t, donated).join(dataName)))
-		joiner := newDir(t, map[string]string{"old/table.ibd": "old", ticketName: "own", grastateName: "own"})
+		must(r, writeDatabase(t.Context(), &archive, newDir(t, donated).join(dataName)))
+		former := map[string]string{"old/table.ibd": "old", ticketName: `{"ticket":"own","era":4}`, grastateName: "own"}
+		joiner := newDir(t, former)
 
 		// The end marker takes one block, and two empty ones follow it.
 		whole := archive.Len() - 2*512
 		length := rapid.OneOf(rapid.Just(whole), rapid.IntRange(0, whole)).Draw(r, "length")
-		err := replaceDatabase(io.LimitReader(&archive, int64(length)), joiner.join(dataName))
+		err := joiner.replaceDatabase(io.LimitReader(&archive, int64(length)))
 
-		got := filesOf(t, joiner)
-		database[grastateName] = "own"
-		if (err == nil) != (length == whole) || got[ticketName] != "" || (err == nil && !maps.Equal(got, database)) {
-			r.Fatalf("got %v and %q from %d of %d bytes, want %q only from all", err, got, length, whole, database)
+		want, wantAside := former, []map[string]string(nil)
+		if length == whole {
+			want, wantAside = database, []map[string]string{former}
+			want[grastateName] = "own"
+			delete(former, grastateName)
+		}
+		if got := filesOf(t, joiner); (err == nil) != (length == whole) || !maps.Equal(got, want) {
+			r.Fatalf("got %v and %q from %d of %d bytes, want %q", err, got, length, whole, want)
+		}
+
+		var aside []map[string]string
+		paths, _ := filepath.Glob(joiner.join("data.*"))
+		for _, path := range paths {
+			aside = append(aside, filesIn(t, path))
+		}
+		if !reflect.DeepEqual(aside, wantAside) {
+			r.Fatalf("got %q beside the database, want %q", aside, wantAside)
 		}
 	})
+}
+
+// unsyncedCounter notes the most bytes that one sync has had to write.
+type unsyncedCounter struct{ now, most int }
+
+func (c *unsyncedCounter) Write(p []byte) (int, error) {
+	c.now += len(p)
+	return len(p), nil
+}
+
+func (c *unsyncedCounter) Sync() error {
+	c.now, c.most = 0, max(c.most, c.now)
+	return nil
+}
+
+func TestFullCopySyncsWhileItReceives(t *testing.T) {
+	var file unsyncedCounter
+	must(t, copySyncing(&file, bytes.NewReader(make([]byte, 2*syncEvery+1))))
+	if file.most != syncEvery || file.now != 0 {
+		t.Errorf("got a sync of %d bytes, and %d left, want %d and none", file.most, file.now, syncEvery)
+	}
+}
+
+func TestDonorNamesCannotBeConfused(t *testing.T) {
+	long := wire.NodeName(strings.Repeat("gpu", 20))
+	for _, nodes := range [][2]wire.NodeName{{"gpu1", "gpu10"}, {"gpu", "gpu-1"}, {long + "1", long + "2"}} {
+		option := func(o Options, name string) string {
+			_, value, _ := strings.Cut(strings.Join(o.Lines(Folder{}, &Server{}), "\n"), name+"=")
+			value, _, _ = strings.Cut(value, "\n")
+			return strings.Trim(value, `",`)
+		}
+
+		donor := option(Options{Donors: nodes[:1]}, "wsrep_sst_donor")
+		meant, other := option(Options{Node: nodes[0]}, "wsrep_node_name"), option(Options{Node: nodes[1]}, "wsrep_node_name")
+		if donor != meant || strings.HasPrefix(other, donor) || len(meant) > 31 {
+			t.Errorf("got the donor %q for %q and %q, want a short name that matches only the first", donor, meant, other)
+		}
+	}
 }
 
 func TestJoinerTakesOnlyADonorWithItsCertificate(t *testing.T) {

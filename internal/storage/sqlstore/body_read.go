@@ -213,6 +213,9 @@ func (o *bodyObject) explainDamage(ctx context.Context, cause error) error {
 	if err := o.checkVersion(ctx); err != nil {
 		return err
 	}
+	if errors.Is(cause, ErrDamagedPage) && o.b.hasStandbys() {
+		return cause
+	}
 
 	damage := wire.Errorf(wire.CodeCorrupt, "object %q is damaged: %s; restore, replace or delete it", o.key, wire.AsError(cause).Message)
 	return o.b.noteDamage(ctx, o.key, o.meta.version, damage)
@@ -256,6 +259,8 @@ func (o *bodyObject) loadSums(ctx context.Context) ([]byte, error) {
 			if n == next && bytes.Equal(sum, o.meta.extentSum(n, sums)) {
 				all = append(all, sums...)
 				next++
+			} else if n == next && len(sums)%pagePayload == 0 && o.b.hasStandbys() {
+				return PageError("the database returns only %d bytes of the checksums of %q", len(sums), o.key)
 			}
 		}
 		return rows.Err()

@@ -6,6 +6,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
@@ -36,6 +37,26 @@ func (b *Backend) notePage(err error) {
 	if b.bucket != nil && b.bucket.Pages != nil && isDamagedPage(err) {
 		b.bucket.Pages.NoteDamage()
 	}
+}
+
+// standbyPause is the pause between two attempts that meet a damaged page. The server logs the whole page each time.
+const standbyPause = time.Second
+
+func (b *Backend) hasStandbys() bool {
+	return b.bucket != nil && b.bucket.Standbys != nil && b.bucket.Standbys.HasStandbys()
+}
+
+// awaitsStandby reports whether a call that has failed with err should wait for another of three copies.
+func (b *Backend) awaitsStandby(err error) bool {
+	return errors.Is(err, ErrDamagedPage) && b.hasStandbys() && b.bucket.Standbys.AwaitsStandby()
+}
+
+// blamePage returns an error for a row that is cut off, if other members have the row too. Its object must get no mark then.
+func (b *Backend) blamePage(m *meta, r row) error {
+	if r.present && !r.padded && m.isCutOff(r.size) && b.hasStandbys() {
+		return PageError("the database returns only %d of %d bytes", r.size, m.size)
+	}
+	return nil
 }
 
 // survives reports whether a read can go on without the rows of data_table.

@@ -32,8 +32,10 @@ func (b *Backend) statRow(ctx context.Context, key objects.Key) (lookupResult, e
 		if err != nil {
 			return err
 		}
-		f.meta, err = committedMeta(text)
-		return err
+		if f.meta, err = committedMeta(text); err != nil {
+			return err
+		}
+		return b.blamePage(&f.meta, f.row)
 	})
 	if b.survives(err) {
 		return b.lookUpWithoutRow(ctx, key, err)
@@ -70,11 +72,15 @@ func (b *Backend) readRow(ctx context.Context, read *sql.Stmt, key objects.Key) 
 			return err
 		}
 		f = lookupResult{now: now, row: row{present: padded.Valid, padded: padded.Bool}}
-		if f.row.present {
-			f.data, f.buf = b.keepRow(data)
-		}
 		if f.meta, err = committedMeta(text); err != nil {
 			return err
+		}
+		if err := b.blamePage(&f.meta, row{present: f.row.present, padded: f.row.padded, size: int64(len(data))}); err != nil {
+			return err
+		}
+
+		if f.row.present {
+			f.data, f.buf = b.keepRow(data)
 		}
 		return rows.Close()
 	})

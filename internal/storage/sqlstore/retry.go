@@ -70,6 +70,9 @@ func (b *Backend) retry(ctx context.Context, waits waitFunc, op string, f func(c
 		hasTriedEnough := try >= maxTries || isSilent
 		kind, result := classify(err)
 		b.notePage(result)
+		if b.awaitsStandby(result) && waits() && retry.Sleep(ctx, standbyPause) {
+			continue
+		}
 		if kind == final || (hasTriedEnough && !(errors.Is(result, wire.ErrUnavailable) && waits())) {
 			return result
 		}

@@ -1,4 +1,4 @@
-package buckets
+package uncached
 
 import (
 	"errors"
@@ -11,9 +11,9 @@ import (
 // directPiece is the size of one read from the disk, for which the kernel reads nothing ahead.
 const directPiece = 1 << 20
 
-// readDirectly returns a reader that bypasses the page cache. It sees what the disk holds, and evicts
+// NewReader returns a reader that bypasses the page cache. It sees what the disk holds, and evicts
 // nothing. f must be at a block's start. Where the file system cannot do that, the reader uses the cache.
-func readDirectly(f *os.File) io.ReadCloser {
+func NewReader(f *os.File) io.ReadCloser {
 	// The kernel needs a buffer that begins with a page.
 	buffer, err := unix.Mmap(-1, 0, directPiece, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
 	if err != nil {

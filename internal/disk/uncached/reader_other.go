@@ -1,0 +1,11 @@
+//go:build !linux
+
+package uncached
+
+import (
+	"io"
+	"os"
+)
+
+// NewReader reads through the page cache.
+func NewReader(f *os.File) io.ReadCloser { return f }
