@@ -141,7 +141,7 @@ func testSlowResultHasNoOpenUpload(fx *fixture) {
 		w.Send(jobwire.Message{Op: jobwire.OpResult, ID: id, More: true, Data: make([]byte, jobwire.MaxData)})
 	}
 	var uploads int
-	must(fx.t, fx.files.DB.QueryRow("SELECT COUNT(*) FROM framedb_uploads").Scan(&uploads))
+	must(fx.t, fx.files.DB.QueryRow("SELECT COUNT(*) FROM framedb_uploads WHERE dead < 2").Scan(&uploads))
 	if uploads != 0 {
 		fx.t.Errorf("got %d uploads before the last part, want none", uploads)
 	}

@@ -55,7 +55,7 @@ func testNewMemberBesideUnusedAnnouncements(b *trio) {
 	b.wantFiles("a", "b", "c")
 
 	var left int
-	noError(b, b.DB.QueryRow("SELECT (SELECT COUNT(*) FROM framedb_owed) + (SELECT COUNT(*) FROM framedb_uploads)").Scan(&left))
+	noError(b, b.DB.QueryRow("SELECT (SELECT COUNT(*) FROM framedb_owed) + (SELECT COUNT(*) FROM framedb_uploads WHERE dead < 2)").Scan(&left))
 	if left != 0 {
 		b.Errorf("got %d debts and announcements, want none", left)
 	}

@@ -29,7 +29,7 @@ func TestBodyThatCannotBeDeletedHoldsUpNoOther(t *testing.T) {
 	})
 	wantOnlyTheLocked := func() {
 		t.Helper()
-		if keys, rows := b.keys(), b.count("SELECT COUNT(*) FROM framedb_uploads"); len(keys) != 2 || rows != 1 {
+		if keys, rows := b.keys(), b.count("SELECT COUNT(*) FROM framedb_uploads WHERE dead < 2"); len(keys) != 2 || rows != 1 {
 			t.Errorf("got the keys %v and %d rows, want the marker, and the locked body with its row", keys, rows)
 		}
 	}

@@ -165,9 +165,9 @@ func (u *upload) commitBody(ctx context.Context) (objects.Info, error) {
 	m := u.meta()
 	u.describeBody(&m)
 
-	outcome := u.b.insert(ctx, &insertion{key: u.key, body: u, meta: &m, ttl: u.opts.TTL}, u.opts.Condition)
-	if outcome != inserted {
-		if _, err := u.b.commit(ctx, u.key, &m, u.opts, outcome == maybeInserted, u.replaceWithBody(&m)); err != nil {
+	in := &insertion{key: u.key, body: u, meta: &m, ttl: u.opts.TTL}
+	if u.b.insert(ctx, in, u.opts.Condition) != inserted {
+		if _, err := u.b.commit(ctx, u.key, &m, u.opts, in, u.replaceWithBody(&m)); err != nil {
 			return objects.Info{}, err
 		}
 	}

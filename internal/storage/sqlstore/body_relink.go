@@ -81,7 +81,7 @@ func (r relinker) linkAndCommit(ctx context.Context, u *upload) (objects.Info, e
 	}
 	u.describeBody(&m)
 
-	info, err := r.commit(ctx, u.key, &m, u.opts, false, u.replaceWithBody(&m))
+	info, err := r.commit(ctx, u.key, &m, u.opts, nil, u.replaceWithBody(&m))
 	if errors.Is(err, wire.ErrPrecondition) { // the condition has held for the version that was verified
 		return objects.Info{}, bodies.ErrNotRelinked
 	} else if err != nil {

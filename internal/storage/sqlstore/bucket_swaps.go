@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
@@ -52,13 +53,13 @@ func (b *Backend) commitSwaps(ctx context.Context, rows []*insertion) error {
 		return err
 	}
 
-	waits := b.keepWaiting(ctx)
+	began, waits := time.Now(), b.keepWaiting(ctx)
 	ctx, cancel := b.commitContext(ctx)
 	defer cancel()
 
 	return b.inTx(ctx, waits, "put", func(ctx context.Context, tx *sql.Tx, uncertain bool) error {
 		if uncertain {
-			if isDone, err := b.isCommitted(ctx, tx, rows); isDone || err != nil {
+			if isDone, err := b.isCommitted(ctx, tx, rows, began); isDone || err != nil {
 				return err
 			}
 		}
@@ -115,9 +116,21 @@ func (d describer) Put(_ context.Context, _ objects.Key, src *objects.Source, op
 }
 
 // isCommitted reports whether an earlier attempt has stored the rows. One that still has its version proves that.
-func (b *Backend) isCommitted(ctx context.Context, tx *sql.Tx, rows []*insertion) (bool, error) {
+func (b *Backend) isCommitted(ctx context.Context, tx *sql.Tx, rows []*insertion, began time.Time) (bool, error) {
 	current, err := b.lockMetas(ctx, tx, rows)
-	return slices.ContainsFunc(rows, func(row *insertion) bool { return current[row.key].version == row.meta.version }), err
+	if err != nil {
+		return false, err
+	}
+	if slices.ContainsFunc(rows, func(row *insertion) bool { return current[row.key].version == row.meta.version }) {
+		return true, nil
+	}
+
+	for _, row := range rows {
+		if err := b.checkNotDeleted(ctx, tx, row.key, began); err != nil {
+			return false, err
+		}
+	}
+	return false, nil
 }
 
 // swapRows replaces only plain rows. A body, a damaged object and an expired one need what commit does.

@@ -88,7 +88,7 @@ func (t bareTables) Close() error { return t.b.Close() }
 
 // versionTables have a row for each version that may have a body. The uploads come first, because a
 // commit moves a version from there to the other.
-var versionTables = [...]string{"framedb_uploads", "framedb_chunks"}
+var versionTables = [...]string{"framedb_uploads WHERE dead < 2", "framedb_chunks"}
 
 func (t bareTables) Inspect(ctx context.Context) (found bodies.Contents, err error) {
 	b := t.b

@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"time"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
@@ -19,10 +20,15 @@ type lockedKey struct {
 }
 
 // commit makes an object visible. In one transaction it locks the key, checks the
-// condition, calls store to put the bytes in place, and writes the metadata. uncertain says
-// that the inserter may have committed m already.
-func (b *Backend) commit(ctx context.Context, key objects.Key, m *meta, opts objects.PutOptions, uncertain bool,
+// condition, calls store to put the bytes in place, and writes the metadata. tried is the
+// inserter's attempt, or nil.
+func (b *Backend) commit(ctx context.Context, key objects.Key, m *meta, opts objects.PutOptions, tried *insertion,
 	store func(context.Context, *sql.Tx) error) (objects.Info, error) {
+	began, uncertain := time.Now(), tried != nil && tried.outcome == maybeInserted
+	if uncertain {
+		began = tried.began
+	}
+
 	if err := ctx.Err(); err != nil && !uncertain {
 		_, err = classify(err)
 		return objects.Info{}, err
@@ -42,6 +48,10 @@ func (b *Backend) commit(ctx context.Context, key objects.Key, m *meta, opts obj
 			return nil
 		case uncertain && h.version != before:
 			return wire.Errorf(wire.CodeOutcomeUnknown, "put %q: another writer changed the object meanwhile", key)
+		case uncertain && h.version == (version{}):
+			if err := b.checkNotDeleted(ctx, tx, key, began); err != nil {
+				return err
+			}
 		}
 		before = h.version
 		b.inserts.replacing.Store(h.exists())
@@ -225,6 +235,11 @@ func (h *lockedKey) drop(ctx context.Context) error {
 func (h *lockedKey) dropMeta(ctx context.Context) error {
 	if _, err := h.tx.StmtContext(ctx, h.b.stmt.dropMeta).ExecContext(ctx, []byte(h.key)); err != nil {
 		return err
+	}
+	if h.exists() || h.damaged {
+		if err := h.b.leaveTraces(ctx, h.tx, h.now, h.key); err != nil {
+			return err
+		}
 	}
 	return h.b.account(ctx, h.tx, -h.size)
 }

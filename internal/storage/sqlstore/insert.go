@@ -45,6 +45,7 @@ type insertion struct {
 	// batch gets one value: the batch that the caller must run, or nil once outcome is set.
 	batch   chan []*insertion
 	outcome outcome
+	began   time.Time
 }
 
 func (in *insertion) hasBody() bool { return in.body != nil }
@@ -70,9 +71,12 @@ func (b *Backend) insert(ctx context.Context, in *insertion, cond objects.Condit
 	if cond.IfPresent || len(cond.IfMatch) > 0 || b.inserts.replacing.Load() || ctx.Err() != nil {
 		return notInserted
 	}
+
+	in.began = time.Now()
 	limit := min(sharedBytes, b.limits.Row)
 	if in.size() > limit/4 {
-		return b.insertAll(ctx, []*insertion{in})
+		in.outcome = b.insertAll(ctx, []*insertion{in})
+		return in.outcome
 	}
 	batch := b.inserts.enter(ctx, in)
 	if batch != nil {

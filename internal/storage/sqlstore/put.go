@@ -119,11 +119,11 @@ func (u *upload) putRow(ctx context.Context) (objects.Info, error) {
 	}
 	m := u.meta()
 	m.crc = crc32.ChecksumIEEE(u.buf)
-	outcome := u.b.insert(ctx, &insertion{key: u.key, data: u.buf, meta: &m, ttl: u.opts.TTL}, u.opts.Condition)
-	if outcome == inserted {
+	in := &insertion{key: u.key, data: u.buf, meta: &m, ttl: u.opts.TTL}
+	if u.b.insert(ctx, in, u.opts.Condition) == inserted {
 		return m.info(u.key), nil
 	}
-	return u.b.commit(ctx, u.key, &m, u.opts, outcome == maybeInserted, func(ctx context.Context, tx *sql.Tx) error {
+	return u.b.commit(ctx, u.key, &m, u.opts, in, func(ctx context.Context, tx *sql.Tx) error {
 		_, err := tx.StmtContext(ctx, u.b.stmt.putRow).ExecContext(ctx, string(u.key), u.buf)
 		return tooLong(ctx, tx, len(u.buf), err)
 	})
@@ -160,7 +160,7 @@ func (u *upload) putParts(ctx context.Context) (objects.Info, error) {
 	}
 	m := u.meta()
 	m.chunks, m.chunkSize = u.chunks, int64(u.b.limits.Chunk)
-	return u.b.commit(ctx, u.key, &m, u.opts, false, func(ctx context.Context, tx *sql.Tx) error {
+	return u.b.commit(ctx, u.key, &m, u.opts, nil, func(ctx context.Context, tx *sql.Tx) error {
 		if err := u.claim(tx.StmtContext(ctx, u.b.stmt.finish).ExecContext(ctx, u.version[:])); err != nil {
 			return err
 		}

@@ -32,7 +32,7 @@ var tables = [...]string{
 		" PRIMARY KEY (version, n))",
 
 	// Versions with invisible parts: uploads in progress (dead 0), and versions that wait for
-	// the sweep (dead 1).
+	// the sweep (dead 1). It also has the traces of deletions (dead 2).
 	"CREATE TABLE IF NOT EXISTS framedb_uploads (" +
 		"version BINARY(16) NOT NULL PRIMARY KEY, dead TINYINT NOT NULL, touched BIGINT NOT NULL," +
 		" INDEX by_age (touched))",
@@ -116,7 +116,7 @@ type statements struct {
 	chunks                         *sql.Stmt
 	place, lock, lockRow, lockData *sql.Stmt
 	putRow, dropRow, setMeta       *sql.Stmt
-	dropMeta                       *sql.Stmt
+	dropMeta, trace                *sql.Stmt
 	newMeta, newRow                *sql.Stmt // fail if the key exists
 	begin, touch, finish, retire   *sql.Stmt
 	putChunk, putChunks            *sql.Stmt // insert one part and chunkBatch parts, respectively
@@ -155,6 +155,7 @@ func (b *Backend) prepareAll(ctx context.Context) (statements, error) {
 		{&s.setMeta, "UPDATE framedb_objects SET version = ?, expires = ?, meta = ? WHERE k = ?" +
 			" AND NOT EXISTS (SELECT 1 FROM data_table WHERE `key` = ? AND LENGTH(`key`) > ?)"},
 		{&s.dropMeta, "DELETE FROM framedb_objects WHERE k = ?"},
+		{&s.trace, b.insertTraces(1)},
 		{&s.newMeta, insertMetas(1)},
 		{&s.newRow, insertRows(1)},
 		{&s.begin, b.beginUploads(1)},
@@ -195,7 +196,7 @@ func (s *statements) close() {
 	for _, stmt := range []*sql.Stmt{
 		s.read, s.stat, s.now, s.chunks, s.place, s.lock, s.lockRow, s.lockData, s.putRow, s.dropRow, s.setMeta, s.dropMeta,
 		s.begin, s.touch, s.finish, s.retire, s.putChunk, s.putChunks, s.newMeta, s.newRow, s.readAny, s.addUsage, s.usage, s.usageWithMeta,
-		s.announced,
+		s.announced, s.trace,
 	} {
 		if stmt != nil {
 			stmt.Close()

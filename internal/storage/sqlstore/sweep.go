@@ -62,7 +62,7 @@ func (b *Backend) Sweep(ctx context.Context, ages objects.SweepAges) (objects.Sw
 	}
 	var s objects.Swept
 	for _, step := range []func(context.Context, sweepRules, *objects.Swept) error{
-		b.sweepExpired, b.sweepForRoom, b.sweepHidden, sweepVersions, b.sweepStale,
+		b.sweepExpired, b.sweepForRoom, b.sweepHidden, sweepVersions, b.sweepTraces, b.sweepStale,
 	} {
 		if err := step(ctx, rules, &s); err != nil {
 			return s, err
@@ -171,8 +171,10 @@ func (b *Backend) expireIn(ctx context.Context, tx *sql.Tx, keys []string, until
 		return nil, err
 	}
 	var dropMetas, dropRows []any
+	var dropped []objects.Key
 	var freed int64
 	for _, m := range metas {
+		dropped = append(dropped, objects.Key(m.key))
 		freed += m.size
 		h := lockedKey{b: b, tx: tx, key: objects.Key(m.key), now: now, meta: m.meta}
 		if err := h.retireParts(ctx); err != nil {
@@ -190,6 +192,9 @@ func (b *Backend) expireIn(ctx context.Context, tx *sql.Tx, keys []string, until
 		}
 	}
 	if _, err = tx.ExecContext(ctx, b.sql("DELETE FROM framedb_objects WHERE k "+inList(dropMetas)), dropMetas...); err != nil {
+		return nil, err
+	}
+	if err := b.leaveTraces(ctx, tx, now, dropped...); err != nil {
 		return nil, err
 	}
 	return metas, b.account(ctx, tx, -freed)
@@ -255,7 +260,7 @@ func (b *Backend) tidy(ctx context.Context, key objects.Key) (done int, err erro
 }
 
 func (b *Backend) sweepUploads(ctx context.Context, rules sweepRules, s *objects.Swept) error {
-	old := b.dialect.now + " - IF(dead = 1, ?, ?)"
+	old := b.dialect.now + " - IF(dead = 1, ?, ?) AND dead < 2"
 	if rules.trusted == 0 {
 		old += " AND dead = 1"
 	}

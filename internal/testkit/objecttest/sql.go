@@ -46,7 +46,7 @@ func (s SQL) DamageMetadata(t testing.TB, key string) {
 func (s SQL) Hidden(t testing.TB) int {
 	t.Helper()
 	var n, uploads int
-	err := s.DB.QueryRow("SELECT COUNT(*), (SELECT COUNT(*) FROM framedb_uploads) FROM framedb_chunks c"+
+	err := s.DB.QueryRow("SELECT COUNT(*), (SELECT COUNT(*) FROM framedb_uploads WHERE dead < 2) FROM framedb_chunks c"+
 		" WHERE NOT EXISTS (SELECT 1 FROM framedb_objects o WHERE o.version = c.version)").Scan(&n, &uploads)
 	if err != nil {
 		t.Fatal(err)

@@ -1,0 +1,82 @@
+package sqlstore
+
+import (
+	"context"
+	"database/sql"
+	"strings"
+	"time"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+)
+
+// A put that has lost the answer to its COMMIT may find its key unused. Either the commit has failed, or
+// the object was deleted since. So each deletion leaves a trace: a row of framedb_uploads with dead = 2,
+// which has a hash of the key in place of a version.
+
+const (
+	// traceLife is the age at which the sweep deletes a trace.
+	traceLife = 2 * time.Minute
+	// traceTrust is how long a put relies on traces. The rest of traceLife allows for the clocks of two servers.
+	traceTrust = time.Minute
+	// sweepTraces is how many traces one statement deletes.
+	sweepTraces = 256
+)
+
+func (b *Backend) traceOf(key objects.Key) []byte {
+	sum := objects.SumOf([]byte(b.tables.metadata + "/" + string(key)))
+	return sum[:]
+}
+
+// leaveTraces belongs into each transaction that deletes objects.
+func (b *Backend) leaveTraces(ctx context.Context, tx *sql.Tx, now int64, keys ...objects.Key) error {
+	var args []any
+	for _, key := range keys {
+		args = append(args, b.traceOf(key), now)
+	}
+
+	if len(keys) == 1 {
+		_, err := tx.StmtContext(ctx, b.stmt.trace).ExecContext(ctx, args...)
+		return err
+	}
+	_, err := tx.ExecContext(ctx, b.insertTraces(len(keys)), args...)
+	return err
+}
+
+func (b *Backend) insertTraces(n int) string {
+	return "INSERT INTO framedb_uploads (version, dead, touched) VALUES (?, 2, ?)" + strings.Repeat(", (?, 2, ?)", n-1) +
+		b.dialect.orReplace("touched")
+}
+
+// checkNotDeleted returns ErrOutcomeUnknown if a put that began at some time may have stored an object
+// that is gone again. The transaction must have locked the key.
+func (b *Backend) checkNotDeleted(ctx context.Context, tx *sql.Tx, key objects.Key, began time.Time) error {
+	var traces int
+	query := "SELECT COUNT(*) FROM framedb_uploads WHERE version = ?" + b.dialect.forUpdate
+	if err := tx.QueryRowContext(ctx, query, b.traceOf(key)).Scan(&traces); err != nil {
+		return err
+	}
+
+	if traces > 0 || time.Since(began) > traceTrust {
+		return wire.Errorf(wire.CodeOutcomeUnknown, "put %q: the object may have been stored and deleted meanwhile", key)
+	}
+	return nil
+}
+
+func (b *Backend) sweepTraces(ctx context.Context, rules sweepRules, _ *objects.Swept) error {
+	old := "dead = 2 AND touched <= " + b.dialect.now + " - ?"
+	age := milliseconds(traceLife)
+
+	for rules.trusted != 0 {
+		traces, err := list[any](ctx, b, "SELECT version FROM framedb_uploads WHERE "+old+" LIMIT ?", age, sweepTraces)
+		if err != nil || len(traces) == 0 {
+			return err
+		}
+
+		_, err = b.change(ctx, "DELETE FROM framedb_uploads WHERE version "+inList(traces)+" AND "+old, append(traces, age)...)
+		if err != nil || len(traces) < sweepTraces {
+			return err
+		}
+	}
+	return nil
+}

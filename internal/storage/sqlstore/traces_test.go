@@ -1,0 +1,87 @@
+package sqlstore_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/storage/sqlstore"
+	"github.com/framedb/framedb/internal/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
+)
+
+// loseNextCommit lets the next COMMIT succeed, calls meanwhile, and then breaks the connection.
+func (f *faulty) loseNextCommit(meanwhile func()) {
+	f.set(func(f *faulty) {
+		f.after = func(o op) bool {
+			if o.kind != "commit" {
+				return false
+			}
+
+			f.set(func(f *faulty) { f.after = nil })
+			meanwhile()
+			return true
+		}
+	})
+}
+
+func TestPutThatLostItsAnswerBringsNoDeletedObjectBack(t *testing.T) {
+	t.Parallel()
+	ctx, dsn := t.Context(), mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0").Database()
+	config := bodies.Bucket{ID: "corpus", Identity: "0123456789abcdef", Creating: true, Store: unreadBodies{}}
+	f := newFaulty(t, dsn)
+	producer := open(t, dsn, sqlstore.Config{Connector: f, Bucket: &config})
+	consumer := objects.New(open(t, dsn, sqlstore.Config{Bucket: &config}))
+
+	put := func(key objects.Key) error {
+		_, err := objects.New(producer).Put(ctx, key, strings.NewReader("a task"), objects.PutOptions{})
+		return err
+	}
+	puts := map[string]func(objects.Key) error{
+		"an insert": put,
+		"a put after a replacement": func(key objects.Key) error {
+			lose := f.after
+			f.set(func(f *faulty) { f.after = nil })
+			wantSuccess(t, put("other"), put("other"))
+			f.set(func(f *faulty) { f.after = lose })
+			return put(key)
+		},
+		"a batch": func(key objects.Key) error {
+			return sqlstore.CatalogOf(producer).SwapAll(ctx, []bodies.SmallSwap{smallSwap(string(key), "a task", bodies.Name{})})
+		},
+	}
+	ends := map[string]func(objects.Key){
+		"deleted": func(key objects.Key) { wantSuccess(t, consumer.Delete(ctx, key, objects.Condition{})) },
+		"replaced and expired": func(key objects.Key) {
+			mustPut(t, consumer, string(key), 1, objects.PutOptions{TTL: time.Millisecond})
+			polltest.Until(t, "the object is swept", polltest.Holds(func() bool {
+				swept, _ := consumer.Sweep(ctx, objects.SweepAges{})
+				return swept.Expired > 0
+			}))
+		},
+	}
+
+	for how, put := range puts {
+		for end, remove := range ends {
+			key := objects.Key(how + ", " + end)
+			f.loseNextCommit(func() { remove(key) })
+
+			err := put(key)
+			if isBack, _ := consumer.Exists(ctx, key); isBack || !errors.Is(err, wire.ErrOutcomeUnknown) {
+				t.Errorf("%s: got %v, and that the object exists: %v; want an unknown outcome, and no object", key, err, isBack)
+			}
+		}
+	}
+
+	// The sweep leaves no trace for ever.
+	db := plain(t, dsn)
+	mustExec(t, db, "UPDATE framedb_uploads SET touched = touched - 121000")
+	_, err := consumer.Sweep(ctx, objects.SweepAges{})
+	if left := number(t, db, "SELECT COUNT(*) FROM framedb_uploads"); left != 0 || err != nil {
+		t.Errorf("got %d traces and %v after two minutes, want none", left, err)
+	}
+}
