@@ -171,9 +171,13 @@ func (d *Driver) adoptOrphan(s server, recorded identity) (bool, error) {
 	return false, nil
 }
 
-// sweep deletes the temporary files that interrupted full syncs left in the member's
+// sweep deletes the temporary files that interrupted full syncs or starts left in the server's
 // directory.
 func (s server) sweep() error {
+	if s.kind == mariadbServer {
+		return dropUnfinishedTCLog(filepath.Join(s.dir, dataName))
+	}
+
 	left, err := fs.Glob(os.DirFS(s.dir), "temp-*.rdb")
 	if err != nil || s.kind != redisServer {
 		return err

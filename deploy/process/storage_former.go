@@ -61,6 +61,9 @@ func (d *Driver) startFormer(ctx context.Context, program, dir string, more ...s
 	if err := os.MkdirAll(filepath.Join(dir, tmpName), 0o700); err != nil {
 		return sqlstore.Former{}, untried(err)
 	}
+	if err := dropUnfinishedTCLog(filepath.Join(dir, dataName)); err != nil {
+		return sqlstore.Former{}, untried(err)
+	}
 	scratch, err := d.formerScratch()
 	if err != nil {
 		return sqlstore.Former{}, untried(err)
