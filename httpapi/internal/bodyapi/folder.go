@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"os"
 	"strconv"
 
 	"github.com/gin-gonic/gin"
@@ -26,6 +25,7 @@ func (s *Service) GetFolder(c *gin.Context) (web.Reply, error) {
 		return web.Reply{}, wire.Errorf(wire.CodeConflict, "bucket %s does not move from this node", bucket.ID)
 	}
 
+	progress := s.cfg.Buckets.NoteFetch(bucket.ID)
 	file, err := dir.OpenBelow(query.Get("path"))
 	if errors.Is(err, wire.ErrNotFound) {
 		return web.EmptyReply(c, http.StatusNoContent)
@@ -39,7 +39,7 @@ func (s *Service) GetFolder(c *gin.Context) (web.Reply, error) {
 		return web.Reply{}, err
 	}
 	if !info.IsDir() {
-		return web.Reply{Written: true}, s.sendFile(c, file, info.Size())
+		return web.Reply{Written: true}, s.sendFile(c, io.TeeReader(file, progress), info.Size())
 	}
 
 	entries, err := dir.List(file)
@@ -51,7 +51,7 @@ func (s *Service) GetFolder(c *gin.Context) (web.Reply, error) {
 }
 
 // sendFile sends size bytes, although a put may still add more.
-func (s *Service) sendFile(c *gin.Context, file *os.File, size int64) error {
+func (s *Service) sendFile(c *gin.Context, file io.Reader, size int64) error {
 	buffer := s.buffers.Get(pieceSize)
 	defer s.buffers.Put(buffer)
 

@@ -116,6 +116,9 @@ func (s *Service) startStage(ctx context.Context, p *wire.PersistentInstance, re
 
 	go func() {
 		defer close(done)
+		s.moveProgress.Store(p.ID, &moveProgress{at: time.Now()})
+		defer s.moveProgress.Delete(p.ID)
+
 		stage := &moveStage{Service: s, row: p, folder: s.folderOf(p.ID, p.Bodies.Identity)}
 		if rest > 0 {
 			stage.pauseFailure = p.Move.Reason
@@ -180,6 +183,8 @@ func (m *moveStage) step(ctx context.Context) error {
 		return m.end(ctx)
 	case !isTarget && move.IsPaused() && !m.cfg.Alive()[move.To]:
 		return m.advance(ctx, wire.MoveCopying, "node "+string(move.To)+" does not answer")
+	case !isTarget && move.Stage == wire.MovePaused && m.hasStalled():
+		return m.advance(ctx, wire.MoveCopying, "node "+string(move.To)+" made no progress in the pause: check its disk")
 	case !isTarget && move.Stage == wire.MoveCleaning && m.cfg.Alive()[move.To]: // otherwise the old folder may be the last one
 		return m.deleteOldFolder(ctx)
 	}

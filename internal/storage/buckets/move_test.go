@@ -14,7 +14,9 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
@@ -199,5 +201,22 @@ func TestMoveKeepsTheOldFolderWhileTheNewNodeIsDown(t *testing.T) {
 	m.step(m.from, "")
 	if got := m.files(m.from); len(got) > 0 {
 		t.Errorf("got the old files %v, want none", got)
+	}
+}
+
+func TestMoveEndsAPauseInWhichTheNewNodeStalls(t *testing.T) {
+	t.Parallel()
+	m := newMoving(t)
+	m.advance(wire.MovePausing, wire.MovePaused)
+	fetchedLongAgo := func() { m.from.moveProgress.Store(m.row().ID, &moveProgress{at: time.Now().Add(-2 * stallTimeout)}) }
+
+	fetchedLongAgo()
+	m.from.NoteFetch("corpus")
+	m.step(m.from, wire.MovePaused)
+
+	fetchedLongAgo()
+	m.step(m.from, wire.MoveCopying)
+	if got := m.row().Move.Reason; !strings.Contains(got, "node n2 made no progress") {
+		t.Errorf("got the reason %q, want one that names the new node", got)
 	}
 }

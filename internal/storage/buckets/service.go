@@ -94,6 +94,8 @@ type Service struct {
 	refused sync.Map
 	// unsynced has an *unsynced for the path of each folder.
 	unsynced sync.Map
+	// moveProgress has a *moveProgress for the ID of each bucket that moves.
+	moveProgress sync.Map
 }
 
 const (
