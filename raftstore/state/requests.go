@@ -82,6 +82,12 @@ func (t *tx) remembered(id wire.RequestID) (Result, bool) {
 	return r.Result, true
 }
 
+// HasRequest reports whether the store remembers the result of a request, so that a repetition would get it.
+func (v *View) HasRequest(id wire.RequestID) bool {
+	_, found := findOne[request](v, tableRequests, byID, string(id))
+	return found
+}
+
 // remember stores the result under its request ID and forgets old ones.
 func (t *tx) remember(env Envelope, res Result) {
 	if env.RequestID == "" {

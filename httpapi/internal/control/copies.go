@@ -117,15 +117,18 @@ func (s *Service) MoveStorage(c *gin.Context, id wire.FrameDBID, in wire.MoveSto
 		return s.moveBucket(c, p, old, in)
 	}
 
-	cmd, err := s.planMove(id, in)
-	if err != nil {
-		return wire.PersistentInstance{}, err
-	}
 	request, err := json.Marshal(in)
 	if err != nil {
 		return wire.PersistentInstance{}, err
 	}
-	if err := s.ProposeAs(c, state.SetCopies{ID: id, Record: request}, cmd); err != nil {
+	requested := state.SetCopies{ID: id, Record: request}
+
+	// The store answers a repetition with the first result, whatever its command says.
+	cmd, err := s.planMove(id, in)
+	if err != nil && !s.isRepeated(c, requested) {
+		return wire.PersistentInstance{}, err
+	}
+	if err := s.ProposeAs(c, requested, cmd); err != nil {
 		return wire.PersistentInstance{}, err
 	}
 

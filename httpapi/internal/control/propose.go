@@ -36,6 +36,22 @@ func (s *Service) ProposeAs(c *gin.Context, requested, cmd state.Command) error 
 	return err
 }
 
+// isRepeated reports whether the store has the result of this request. A handler must ask before it refuses
+// a request for a state which that request itself may have caused.
+func (s *Service) isRepeated(c *gin.Context, requested state.Command) bool {
+	key, err := web.RequestID(c)
+	if err != nil || key == "" {
+		return false
+	}
+	id, err := commandID(key, requested)
+	if err != nil {
+		return false
+	}
+
+	hasRequest := func(v *state.View) bool { return v.HasRequest(id) }
+	return hasRequest(s.ViewWith(c.Request.Context(), hasRequest))
+}
+
 // ProposeMapping applies a mapping command and responds with the store's encoded result.
 // It waits like Propose, unless the client sends HeaderMinIndex. Such a client passes the
 // indexes of its writes to its reads, so it need not wait for a follower to catch up.
