@@ -216,6 +216,16 @@ func describeEnd(srv server, ended string) string {
 	return startfault.WithCure(fmt.Errorf("its server could not start: %s", cause), cure).Error()
 }
 
+func (h memberHost) Version(ctx context.Context) galera.Version {
+	db, _, err := h.d.memberPrograms()
+	if err != nil {
+		return ""
+	}
+
+	output, _ := exec.CommandContext(ctx, db.program(), "--no-defaults", "--version").Output() // a start says what is wrong
+	return galera.ParseVersion(string(output))
+}
+
 func (h memberHost) Create(ctx context.Context, f galera.Folder) error {
 	db, _, err := h.d.memberPrograms()
 	if err != nil {
@@ -258,7 +268,7 @@ func (h memberHost) Recover(ctx context.Context, f galera.Folder, spec wire.Stor
 			return err
 		}
 		file := filepath.Join(m.dir, "recovery.conf")
-		if err := writeFile(file, conf); err != nil {
+		if err := errors.Join(writeFile(file, conf), dropUnfinishedTCLog(m.data())); err != nil {
 			return err
 		}
 

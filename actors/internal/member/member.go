@@ -26,6 +26,10 @@ const (
 	failurePause = 5 * time.Second
 	// storeTimeout bounds one call to Raft. The next step tries again.
 	storeTimeout = 3 * time.Second
+	// versionEvery is how often a stopped member asks for the version of MariaDB.
+	versionEvery = 15 * time.Second
+	// successorTimeout is how long a standby that was moved away keeps running for its successor. Nobody watches its room then.
+	successorTimeout = 2 * time.Minute
 )
 
 // member is the state of one folder's goroutine. It can all be found again after a restart.
@@ -45,7 +49,14 @@ type member struct {
 	stopped *copies.Report
 	// refusal is why the latest start has failed.
 	refusal string
-	running running
+	// wasRunning is copies.Report.WasRunning.
+	wasRunning bool
+	running    running
+	// standbyAt is when the server was last seen as a closed part of the primary component, or zero.
+	standbyAt time.Time
+	// version is that of the installed MariaDB at versionAt.
+	version   galera.Version
+	versionAt time.Time
 	// sizedAt is when the database was last measured.
 	sizedAt time.Time
 
@@ -107,6 +118,12 @@ func (m *member) step(ctx context.Context, view *state.View) (isDone bool, err e
 		m.dispensable.Store(new(m.server.Dir))
 	} else if report.State != "" {
 		m.dispensable.Store(nil)
+	}
+
+	if report.Primary && !report.Open {
+		m.standbyAt = time.Now()
+	} else {
+		m.standbyAt = time.Time{}
 	}
 
 	if err != nil {
@@ -172,6 +189,10 @@ func (m *member) retire(ctx context.Context, view *state.View) error {
 	}
 
 	if seen.Running {
+		if time.Since(m.standbyAt) < successorTimeout && m.stored.Record.NeedsFormerMember(notes.Era) {
+			return nil
+		}
+
 		m.stopped = nil
 		return m.Host.Stop(ctx, m.folder)
 	}
@@ -272,14 +293,22 @@ func (m *member) describeStopped(ctx context.Context, own *copies.Member) (copie
 			m.log.Warn("an interrupted full copy cannot be deleted", "err", err)
 		}
 
+		// After a failure, the next attempt may read another disk.
 		report, err := m.readDatabase(ctx)
+		report.WasRunning, m.wasRunning = m.wasRunning, false
 		if err != nil {
 			return report, err
 		}
 		m.stopped = &report
 	}
 
+	// An upgrade of the package may be what the member waits for.
+	if time.Since(m.versionAt) >= versionEvery {
+		m.version, m.versionAt = m.Host.Version(ctx), time.Now()
+	}
+
 	report := *m.stopped
+	report.Version = m.version
 	report.Problem = m.refusal
 	if m.server.Reason != "" {
 		report.Problem = m.server.Reason

@@ -23,6 +23,7 @@ func (m *member) carryOut(ctx context.Context, own *copies.Member, notes galera.
 		return report, err
 	}
 	m.running.reset()
+	m.wasRunning = m.server.Running && own.Order.Action == copies.Stop
 
 	notes.Order = own.Order.Number
 	switch own.Order.Action {
@@ -35,6 +36,7 @@ func (m *member) carryOut(ctx context.Context, own *copies.Member, notes galera.
 	// The notes come first, because a second start under one order could begin an era twice.
 	notes.Password = cmp.Or(notes.Password, rand.Text())
 	notes.Era, notes.Parameters = m.stored.Record.Era, string(m.stored.Row.Parameters.TiDB)
+	notes.Version = m.Host.Version(ctx)
 	if err := m.server.Dir.WriteNotes(notes); err != nil {
 		return report, err
 	}
@@ -91,7 +93,7 @@ func (m *member) start(ctx context.Context, own *copies.Member, notes galera.Not
 
 	options := galera.Options{Node: m.Node, Era: record.Era}
 	if own.Order.Action == copies.Join {
-		if options.Peers, options.Donors = m.peers(); len(options.Peers) == 0 {
+		if options.Peers, options.Donors = m.peers(notes.Version); len(options.Peers) == 0 {
 			return errors.New("no other member runs")
 		}
 	} else if record.UUID != "" && (!isTrusted || found.Position != own.Checked) {
@@ -121,12 +123,17 @@ func (m *member) start(ctx context.Context, own *copies.Member, notes galera.Not
 	if err := dir.WriteCertificate(record.Certificate); err != nil {
 		return err
 	}
-	return m.Host.Start(ctx, m.folder, m.stored.Row.StorageSpec, options, galera.Setup(notes.Password, m.passwords()))
+
+	setup := galera.Setup(notes.Password, m.passwords())
+	if record.Origin == m.Node && record.UUID == "" {
+		setup += galera.ConvertTables
+	}
+	return m.Host.Start(ctx, m.folder, m.stored.Row.StorageSpec, options, setup)
 }
 
 // peers returns the addresses of the running members, and those that may give a full copy.
 // The active member comes last, because a donor takes no writes.
-func (m *member) peers() (addresses []string, donors []wire.NodeName) {
+func (m *member) peers(own galera.Version) (addresses []string, donors []wire.NodeName) {
 	record := &m.stored.Record
 	for _, other := range record.Members {
 		report := m.stored.Reports[other.Node]
@@ -136,7 +143,7 @@ func (m *member) peers() (addresses []string, donors []wire.NodeName) {
 
 		addresses = append(addresses, report.GaleraAddress)
 		switch {
-		case report.Damage != "":
+		case report.Damage != "", report.Version.IsNewerThan(own):
 		case other.Node == record.Active:
 			donors = append(donors, other.Node)
 		default:

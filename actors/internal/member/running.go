@@ -29,6 +29,8 @@ type running struct {
 	passwords sqlstore.Passwords
 	// takenOver is copies.Report.TakenOver.
 	takenOver uint64
+	// uncopied is copies.Report.Uncopied. It is read once.
+	uncopied *string
 
 	// floor is a synced position. It was taken at floorAt, in the view floorView.
 	floor     int64
@@ -56,7 +58,7 @@ func (m *member) attendRunning(ctx context.Context, view *state.View, own *copie
 
 	report := copies.Report{
 		State: copies.Running, UUID: status.Committed.UUID, Position: copies.Position{Era: notes.Era}, Open: status.Open,
-		Primary: status.Primary, Synced: status.Synced, View: status.View, ViewID: status.ViewID,
+		Primary: status.Primary, Synced: status.Synced, View: status.View, ViewID: status.ViewID, Version: status.Version,
 		Outdated: notes.Parameters != string(m.stored.Row.Parameters.TiDB),
 	}
 
@@ -70,6 +72,15 @@ func (m *member) attendRunning(ctx context.Context, view *state.View, own *copie
 	}
 	if err != nil {
 		m.log.Warn("a query to the member on this node has failed", "err", err)
+	}
+
+	if m.running.uncopied == nil && report.Synced {
+		if table, err := m.running.admin.UncopiedTable(ctx); err == nil { // otherwise the next step asks again
+			m.running.uncopied = &table
+		}
+	}
+	if m.running.uncopied != nil {
+		report.Uncopied = *m.running.uncopied
 	}
 
 	ticket, _ := m.server.Dir.Ticket() // without one, the member does not count as complete

@@ -106,7 +106,7 @@ func (d *decider) stopAll() (busy wire.NodeName) {
 		}
 
 		// A member whose disk hangs may never come to rest. It counts as absent then.
-		if !d.Stuck[m.Node] || m.Order.Action == Bootstrap {
+		if !d.Stuck[m.Node] || (m.Order.Action == Bootstrap && !d.hasNeverStarted(m)) {
 			busy = m.Node
 		}
 
@@ -120,28 +120,38 @@ func (d *decider) stopAll() (busy wire.NodeName) {
 }
 
 // startFirst begins the history. No member has taken a query, so any of them may do that, unless one has brought data.
+// The oldest MariaDB goes first, because the others can open its copy.
 func (d *decider) startFirst() Wait {
+	var first *Member
 	for i := range d.Members {
 		m := &d.Members[i]
-		mayBegin := d.Origin == "" || d.Origin == m.Node
-		if report, _ := d.report(m); mayBegin && report.State == Stopped && !d.Resting[m.Node] {
-			d.beginEra(m, nil)
-			m.Ticket = d.NewTicket
-			return Wait{ForMember, m.Node}
+		report, _ := d.report(m)
+		if mayBegin := d.Origin == "" || d.Origin == m.Node; !mayBegin || report.State != Stopped || d.Resting[m.Node] {
+			continue
+		}
+
+		if first == nil || d.Reports[first.Node].Version.IsNewerThan(report.Version) {
+			first = m
 		}
 	}
-	return Wait{ForMember, cmp.Or(d.Origin, d.Members[0].Node)}
+	if first == nil {
+		return Wait{ForMember, cmp.Or(d.Origin, d.Members[0].Node)}
+	}
+
+	d.beginEra(first, nil)
+	first.Ticket = d.NewTicket
+	return Wait{ForMember, first.Node}
 }
 
 // waitForMembers returns a zero Wait if the trusted members suffice. There is at least one of them then.
 func (d *decider) waitForMembers(trusted, absent []*Member) Wait {
 	for _, writer := range d.Writers {
-		if !slices.Contains(trusted, d.Member(writer)) {
+		if m := d.Member(writer); !slices.Contains(trusted, m) && !d.hasNeverStarted(m) {
 			return Wait{ForWriter, writer}
 		}
 	}
 
-	if len(trusted) < 2 && len(absent) > 0 {
+	if len(trusted) < 2 && len(absent) > 0 && !d.needsNoSecond(trusted) {
 		return Wait{ForSecond, absent[0].Node}
 	}
 	if len(trusted) == 0 {
@@ -149,11 +159,36 @@ func (d *decider) waitForMembers(trusted, absent []*Member) Wait {
 	}
 
 	for _, m := range absent {
-		if !m.Away && !d.Alive[m.Node] && d.WithoutPrimary < lastMemberTimeout {
+		if m.WasComplete && !m.Away && !d.Alive[m.Node] && d.WithoutPrimary < lastMemberTimeout {
 			return Wait{ForLast, m.Node}
 		}
 	}
 	return Wait{}
+}
+
+// hasNeverStarted reports whether the first member of an era ignores its order. It cannot have acknowledged a write
+// without a second member, and the floor covers the earlier writes.
+func (d *decider) hasNeverStarted(m *Member) bool {
+	_, answers := d.report(m)
+	return m.Order.Action == Bootstrap && !answers && d.Stuck[m.Node] && !d.Solo
+}
+
+// needsNoSecond reports whether a single trusted member should start. A writer that ran until it was told to stop cannot
+// have an older disk. Its start withdraws the tickets of the absent members, so it must also lead to queries.
+func (d *decider) needsNoSecond(trusted []*Member) bool {
+	if len(trusted) == 0 {
+		return false
+	}
+	first := d.Reports[trusted[0].Node]
+	if !first.WasRunning || !slices.Contains(d.Writers, trusted[0].Node) {
+		return false
+	}
+
+	canGetCopy := func(m Member) bool {
+		report, _ := d.report(&m)
+		return m.Node != trusted[0].Node && report.State == Stopped && !d.Cramped[m.Node] && first.Damage == ""
+	}
+	return d.Solo || slices.ContainsFunc(d.Members, canGetCopy)
 }
 
 // leastUseful returns a member that a forced start can do without.

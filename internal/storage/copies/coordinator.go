@@ -55,6 +55,7 @@ type timers struct {
 type memberTimers struct {
 	aliveAt   time.Time
 	settledAt time.Time // see Facts.Stuck
+	noticedAt time.Time // see Facts.Overlooked
 	startedAt time.Time
 	rest      time.Duration
 }
@@ -184,14 +185,14 @@ func (c *Coordinator) store(ctx context.Context, s *Stored, record Record, statu
 // complete adds the facts that depend on time.
 func (t *timers) complete(facts *Facts, record *Record, now time.Time) {
 	facts.Now, facts.WithoutPrimary, facts.NewTicket = now, now.Sub(t.primarySeen), rand.Text()
-	facts.Resting, facts.Stuck = map[wire.NodeName]bool{}, map[wire.NodeName]bool{}
+	facts.Resting, facts.Stuck, facts.Overlooked = map[wire.NodeName]bool{}, map[wire.NodeName]bool{}, map[wire.NodeName]bool{}
 
 	known := t.members
 	t.members = map[wire.NodeName]*memberTimers{}
 	for _, m := range record.Members {
 		member := known[m.Node]
 		if member == nil {
-			member = &memberTimers{aliveAt: now, settledAt: now}
+			member = &memberTimers{aliveAt: now, settledAt: now, noticedAt: now}
 		}
 		t.members[m.Node] = member
 
@@ -205,6 +206,12 @@ func (t *timers) complete(facts *Facts, record *Record, now time.Time) {
 			member.settledAt = now
 		}
 
+		isStopped := facts.Alive[m.Node] && report.State == Stopped && report.Order == m.Order.Number
+		if !isStopped || m.Away || facts.WithoutPrimary >= primaryTimeout {
+			member.noticedAt = now
+		}
+
+		facts.Overlooked[m.Node] = now.Sub(member.noticedAt) >= stuckAfter
 		facts.Stuck[m.Node] = now.Sub(member.settledAt) >= stuckAfter
 		facts.Lost[m.Node] = facts.Lost[m.Node] || now.Sub(member.aliveAt) >= lostAfter
 		facts.Resting[m.Node] = now.Sub(member.startedAt) < member.rest

@@ -1,6 +1,7 @@
 package copies
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -55,7 +56,7 @@ func (d *decider) requestChecks() {
 		}
 
 		_, passed := d.soundOthers(m)
-		m.MayDiscard = m.Ticket == "" && d.Cramped[m.Node] && passed == Count-1
+		m.MayDiscard = m.Ticket == "" && d.Cramped[m.Node] && passed == Count-1 && d.hasDonor(m)
 	}
 }
 
@@ -75,7 +76,7 @@ func (d *decider) renewOne() {
 		if d.Cramped[m.Node] {
 			needed = Count - 1
 		}
-		if sound, passed := d.soundOthers(m); passed < sound || passed < needed {
+		if sound, passed := d.soundOthers(m); passed < sound || passed < needed || !d.hasDonor(m) {
 			continue
 		}
 
@@ -106,13 +107,31 @@ func (d *decider) isAnotherUnderway(m *Member) bool {
 // lacksDonor reports whether a stopped member needs a full copy that no other may give yet.
 func (d *decider) lacksDonor(m *Member) bool {
 	report, _ := d.report(m)
-	sound, passed := d.soundOthers(m)
+	if (report.NeedsCopy || !d.Trusts(m, report)) && !d.hasDonor(m) {
+		return true
+	}
 
 	// The two that have voted a member out may be the damaged ones. A single one checks itself while it gives the copy.
-	if report.NeedsCopy && sound == Count-1 {
-		return passed < sound
+	sound, passed := d.soundOthers(m)
+	return report.NeedsCopy && sound == Count-1 && passed < sound
+}
+
+// hasDonor reports whether a sound member has a database that the server of another can open.
+func (d *decider) hasDonor(m *Member) bool {
+	return slices.ContainsFunc(d.Members, func(other Member) bool {
+		return other.Node != m.Node && d.isSound(&other) && !d.Reports[other.Node].Version.IsNewerThan(d.Reports[m.Node].Version)
+	})
+}
+
+// neededUpgrade says what keeps a member from getting a copy of the sound ones, or returns "".
+func (d *decider) neededUpgrade(m *Member) string {
+	for _, other := range d.Members {
+		if other.Node != m.Node && d.isSound(&other) && !d.hasDonor(m) {
+			return fmt.Sprintf("MariaDB %s cannot open a copy from a newer one: upgrade it to %s on %s",
+				d.Reports[m.Node].Version, d.Reports[other.Node].Version, m.Node)
+		}
 	}
-	return sound == 0 && (report.NeedsCopy || !d.Trusts(m, report))
+	return ""
 }
 
 // describeDamage says what a damaged member waits for.
@@ -122,6 +141,8 @@ func (d *decider) describeDamage(id wire.FrameDBID, m *Member) (reason, command 
 	switch sound, _ := d.soundOthers(m); {
 	case sound == 0:
 		return reason + "no other member has an intact copy now", ""
+	case !d.hasDonor(m):
+		return reason + d.neededUpgrade(m), ""
 	case d.wasJustRenewed(m) && sound == Count-1:
 		return reason + "it has had a new copy within a day", MoveCommand(id, d.IsBucket, m.Node) + " --to " + string(m.Node)
 	case d.wasJustRenewed(m):

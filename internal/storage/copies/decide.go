@@ -24,6 +24,8 @@ type Facts struct {
 	Resting map[wire.NodeName]bool
 	// Stuck has the members that have been neither stopped nor in the primary component for a minute, although their agents run.
 	Stuck map[wire.NodeName]bool
+	// Overlooked has the members that have been stopped for a minute, although the latest view lists them.
+	Overlooked map[wire.NodeName]bool
 	// Cramped has the nodes whose disks lack the room for a full copy.
 	Cramped map[wire.NodeName]bool
 	// Free lists the nodes that could take a member, the best one first.
@@ -56,6 +58,7 @@ func Decide(old Record, facts Facts) Decision {
 		d.followDisks()
 	}
 
+	d.dropOutdatedView()
 	view, hasPrimary := d.newestView()
 	if !hasPrimary || !d.isCertain(view) {
 		wait := d.coldStart()
@@ -111,7 +114,7 @@ func (d *decider) completeOthers(node wire.NodeName) (n int) {
 // isWhole reports whether a member is sound, and has all files of its bucket too.
 func (d *decider) isWhole(m *Member) bool {
 	report, _ := d.report(m)
-	return d.isSound(m) && report.Files.Lacks == ""
+	return d.isSound(m) && report.Files.Lacks == "" && report.Uncopied == ""
 }
 
 // othersFor counts the other members that could stand in for one that moves. A move to the same node keeps its files.
@@ -145,6 +148,14 @@ func (d *decider) newestView() (newest Report, found bool) {
 		}
 	}
 	return newest, found
+}
+
+// dropOutdatedView gives up a view that lists a stopped member. It comes from an agent that lives, but no longer reports.
+func (d *decider) dropOutdatedView() {
+	view, _ := d.newestView()
+	if slices.ContainsFunc(view.View, func(node wire.NodeName) bool { return d.Overlooked[node] }) {
+		d.ViewID = view.ViewID + 1
+	}
 }
 
 // notePrimary records what the running members have achieved.
@@ -291,8 +302,8 @@ func (d *decider) joinOne() {
 	for i := range d.Members {
 		m := &d.Members[i]
 		report, answers := d.report(m)
-		switch isPending := d.Alive[m.Node] && !answers; {
-		case m.Order.Action == Join && (isPending || report.State == Starting || report.Primary):
+		switch isPending := d.Alive[m.Node] && !answers && !d.Stuck[m.Node]; {
+		case m.Order.Action == Join && (isPending || d.isJoining(m)):
 			return
 		case slices.Contains(d.Writers, m.Node):
 			// A full copy would replace the only disk that has its last writes.
@@ -310,4 +321,11 @@ func (d *decider) joinOne() {
 	if next.Ticket == "" {
 		next.Ticket = d.NewTicket
 	}
+}
+
+// isJoining reports whether a member is on its way. A start may take long only while another member gives a full copy.
+func (d *decider) isJoining(m *Member) bool {
+	report, _ := d.report(m)
+	isDonor := func(other Member) bool { return d.isPrimary(&other) && !d.Reports[other.Node].Synced }
+	return report.Primary || (report.State == Starting && (!d.Stuck[m.Node] || slices.ContainsFunc(d.Members, isDonor)))
 }

@@ -242,20 +242,27 @@ func (w *world) result(seed uint64) error {
 	return nil
 }
 
-// The gate has fixed seeds. With FRAMEDB_TEST_SOAK, further ones follow for that long.
-func TestModelKeepsThePromises(t *testing.T) {
-	t.Parallel()
-	const seedsOfTheGate = 300
-
+// runSeeds runs the fixed seeds of the gate. With FRAMEDB_TEST_SOAK, further ones follow for that long.
+func runSeeds(t *testing.T, seedsOfTheGate uint64, runs ...func(uint64, flaw) error) {
 	seed, end := uint64(0), time.Now().Add(soaktest.Length(t))
 	for ; seed < seedsOfTheGate || time.Now().Before(end); seed++ {
-		for _, run := range []func(uint64, flaw) error{runModel, runFlippedBits} {
+		for _, run := range runs {
 			if err := run(seed, noFlaw); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
 	t.Logf("the seeds 0 to %d have passed", seed-1)
+}
+
+func TestModelKeepsThePromises(t *testing.T) {
+	t.Parallel()
+	runSeeds(t, 300, runModel)
+}
+
+func TestModelNeedsNoCommandAfterFewFaults(t *testing.T) {
+	t.Parallel()
+	runSeeds(t, 150, runFlippedBits, runOneFailure, runHungAgent)
 }
 
 func TestModelNeedsEachRule(t *testing.T) {
@@ -265,11 +272,13 @@ func TestModelNeedsEachRule(t *testing.T) {
 		flaw flaw
 		want string
 	}{
-		"with pc.recovery":            {runModel, withPCRecovery, "loss:"},
-		"without tickets":             {runModel, withoutTickets, "fork:"},
-		"without writers":             {runModel, withoutWriters, "loss:"},
-		"without noticing a recovery": {runModel, withoutRecoveries, "loss:"},
-		"without verifying pages":     {runFlippedBits, withoutVerifying, "spread:"},
+		"with pc.recovery":                  {runModel, withPCRecovery, "loss:"},
+		"without tickets":                   {runModel, withoutTickets, "fork:"},
+		"without writers":                   {runModel, withoutWriters, "loss:"},
+		"without noticing a recovery":       {runModel, withoutRecoveries, "loss:"},
+		"without verifying pages":           {runFlippedBits, withoutVerifying, "spread:"},
+		"without the former member":         {runOneFailure, withoutFormerMember, "down:"},
+		"without trust in a running writer": {runOneFailure, withoutRunningWriter, "down:"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			// The odd seeds break no disk. About one in 140 of them forks without tickets.

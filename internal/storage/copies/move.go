@@ -50,6 +50,8 @@ func (d *decider) targetOf(m *Member, move wire.MoveStorage) (wire.NodeName, err
 	switch {
 	case d.Cramped[move.To] && !move.Force:
 		return "", wire.InField("to", wire.Errorf(wire.CodeConflict, "node %q lacks the room for a new copy: free space there, or choose another node", move.To))
+	case move.To == m.Node && !move.Force && d.neededUpgrade(m) != "":
+		return "", wire.InField("to", wire.Errorf(wire.CodeConflict, "%s", d.neededUpgrade(m)))
 	case move.To == m.Node, slices.Contains(free, move.To):
 		return move.To, nil
 	case move.To != "":

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/galera"
 )
 
 // Count is the number of members of an instance.
@@ -116,6 +117,8 @@ type Report struct {
 	// Address is where the server takes queries, and GaleraAddress where it meets the other members.
 	Address       string `json:"address,omitempty"`
 	GaleraAddress string `json:"galera_address,omitempty"`
+	// Version is that of the server, or of the program that would start it.
+	Version galera.Version `json:"version,omitempty"`
 	// Size is about what a full copy of its database takes, in bytes.
 	Size int64 `json:"size,omitempty"`
 	// Files is set for a bucket whose members keep its bodies.
@@ -131,6 +134,8 @@ type Report struct {
 	Passed uint64 `json:"passed,omitempty"`
 	// NeedsCopy says that Galera has given up the database of a stopped server, as after a lost vote.
 	NeedsCopy bool `json:"needs_copy,omitempty"`
+	// WasRunning says that the agent has stopped the server on order, and has read this position straight afterwards.
+	WasRunning bool `json:"was_running,omitempty"`
 
 	// Term is the latest term that the agent has seen, and Open whether its server takes queries in it.
 	Term uint64 `json:"term,omitempty"`
@@ -145,6 +150,8 @@ type Report struct {
 	// View lists the members that Galera has connected. ViewID grows with each change of a primary's view.
 	View   []wire.NodeName `json:"view,omitempty"`
 	ViewID int64           `json:"view_id,omitempty"`
+	// Uncopied is a table of FrameDB's whose engine Galera does not copy.
+	Uncopied string `json:"uncopied,omitempty"`
 	// Outdated says that the server was started with other parameters than the instance has now.
 	Outdated bool `json:"outdated,omitempty"`
 }
@@ -258,3 +265,10 @@ func (r *Record) isActive(node wire.NodeName, own Report) bool {
 // MayDelete reports whether a database of an era may be deleted once all members are complete.
 // One from before a forced move may have writes that the instance has lost.
 func (r *Record) MayDelete(era uint64) bool { return r.ForcedEra == 0 || era > r.ForcedEra }
+
+// NeedsFormerMember reports whether a standby of an era that was moved away should keep running. Until its successor
+// has entered Galera's view, the other two need its vote to survive a failure.
+func (r *Record) NeedsFormerMember(era uint64) bool {
+	isAwaited := func(m Member) bool { return m.Away && !m.WasComplete }
+	return era == r.Era && !r.Solo && slices.ContainsFunc(r.Members, isAwaited)
+}

@@ -88,11 +88,14 @@ func (d *decider) describeMember(id wire.FrameDBID, m *Member) (reason, command 
 	case report.State == Stopped && d.lacksRoom(m):
 		return "its disk lacks the room for a full copy: free space there, or give the tag another node", ""
 	case report.State == Stopped && d.completeOthers(m.Node) > 0 && d.lacksDonor(m):
-		return "it needs a full copy, and waits for members whose pages are intact", ""
+		return "it needs a full copy, and " + cmp.Or(d.neededUpgrade(m), "waits for members whose pages are intact"), ""
 	case report.State == Stopped:
 		return cmp.Or(report.Problem, "it waits for its start"), ""
 	case report.State == Running && (!report.Primary || m.Away):
 		return "it does not reach the other members", ""
+	case report.Uncopied != "":
+		return fmt.Sprintf("Galera does not copy its table %s, whose engine is not InnoDB: create another instance, and copy with framedb object cp",
+			report.Uncopied), ""
 	case d.isComplete(m) && report.Files.IsLost:
 		return report.Files.Lacks, move + " --to " + string(m.Node)
 	case d.isComplete(m):

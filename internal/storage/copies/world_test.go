@@ -57,6 +57,8 @@ const (
 	withoutWriters
 	withoutRecoveries
 	withoutVerifying
+	withoutFormerMember
+	withoutRunningWriter
 )
 
 type node struct {
@@ -68,7 +70,9 @@ type node struct {
 	disk     disk
 	spare    *disk // an earlier state of the disk
 	server   *server
-	passed   uint64 // Report.Passed
+	// stoppedAt is what its agent has read after it stopped the server on order.
+	stoppedAt Report
+	passed    uint64 // Report.Passed
 }
 
 type disk struct {
@@ -351,7 +355,9 @@ func (w *world) agent(n *node) {
 	case !n.agentUp || n.isHung || w.record.Recoveries != w.recoveries:
 		return
 	case own == nil:
-		w.end(n, true)
+		if s := n.server; s != nil && (s.open || s.group == nil || !w.record.NeedsFormerMember(s.era) || w.flaw == withoutFormerMember) {
+			w.end(n, true)
+		}
 		return
 	}
 
@@ -364,6 +370,7 @@ func (w *world) agent(n *node) {
 		return
 	case n.server == nil:
 		report = w.stoppedReport(n)
+		report.WasRunning = n.stoppedAt.Ticket != "" && n.stoppedAt.Ticket == report.Ticket && n.stoppedAt.Position == report.Position
 	case !n.server.answers:
 		report.State = Starting
 	default:
@@ -387,10 +394,17 @@ func (w *world) agent(n *node) {
 
 func (w *world) carryOut(n *node, own *Member) {
 	w.note("%s obeys %v", n.name, own.Order)
+	wasRunning := n.server != nil
 	w.end(n, true)
 	n.disk.order = own.Order.Number
 
 	found := w.stoppedReport(n)
+	if own.Order.Action != Stop {
+		n.stoppedAt = Report{}
+	} else if wasRunning && w.flaw != withoutRunningWriter {
+		n.stoppedAt = found
+	}
+
 	isTrusted := w.record.Trusts(own, found) || (w.flaw == withoutTickets && found.Ticket != "")
 	switch action := own.Order.Action; {
 	case action == Place:

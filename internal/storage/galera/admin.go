@@ -28,6 +28,15 @@ func Setup(adminPassword string, passwords sqlstore.Passwords) string {
 		"SET GLOBAL wsrep_reject_queries=ALL;\n"
 }
 
+// uncopiedTables selects those of FrameDB's tables that Galera does not copy, although it should. Each member has its own room.
+const uncopiedTables = "SELECT table_name AS name FROM information_schema.tables WHERE table_schema = '" + wire.DefaultDatabase + "'" +
+	" AND (table_name = 'data_table' OR LEFT(table_name, 8) = 'framedb_') AND LEFT(table_name, 12) <> 'framedb_room' AND engine <> 'InnoDB'"
+
+// ConvertTables follows Setup on the database of a single copy. Later it would be too late: each member would
+// convert the rows that it happens to have.
+const ConvertTables = "BEGIN NOT ATOMIC FOR t IN (" + uncopiedTables + ") DO " +
+	"EXECUTE IMMEDIATE CONCAT('ALTER TABLE " + wire.DefaultDatabase + ".`', t.name, '` ENGINE=InnoDB'); END FOR; END;\n"
+
 func userSetup(passwords sqlstore.Passwords) string {
 	return sqlstore.Setup(wire.EngineMariaDB, wire.DefaultStorageUser, wire.DefaultDatabase, passwords)
 }
@@ -58,6 +67,7 @@ func (a *Admin) Close() error { return a.db.Close() }
 // Status is what a server says about itself.
 type Status struct {
 	ClusterName     string
+	Version         Version
 	Primary, Synced bool
 	// Open says that it takes queries.
 	Open bool
@@ -75,14 +85,15 @@ func (a *Admin) Status(ctx context.Context) (Status, error) {
 		return Status{}, err
 	}
 
+	const variables = "SELECT @@wsrep_cluster_name, @@wsrep_reject_queries, @@version"
 	var s Status
-	var rejects string
-	if err := a.db.QueryRowContext(ctx, "SELECT @@wsrep_cluster_name, @@wsrep_reject_queries").Scan(&s.ClusterName, &rejects); err != nil {
+	var rejects, version string
+	if err := a.db.QueryRowContext(ctx, variables).Scan(&s.ClusterName, &rejects, &version); err != nil {
 		return Status{}, err
 	}
 
 	const synced = "4"
-	s.Open = rejects == "NONE"
+	s.Open, s.Version = rejects == "NONE", ParseVersion(version)
 	s.Primary, s.Synced = values["wsrep_cluster_status"] == "Primary", values["wsrep_local_state"] == synced
 	s.Committed.UUID = values["wsrep_local_state_uuid"]
 	s.Committed.Seqno, _ = strconv.ParseInt(values["wsrep_last_committed"], 10, 64)
@@ -146,4 +157,13 @@ func (a *Admin) SetPasswords(ctx context.Context, passwords sqlstore.Passwords) 
 		}
 	}
 	return nil
+}
+
+// UncopiedTable returns one of FrameDB's tables whose engine is not InnoDB, or "".
+func (a *Admin) UncopiedTable(ctx context.Context) (table string, err error) {
+	err = a.db.QueryRowContext(ctx, uncopiedTables+" ORDER BY name LIMIT 1").Scan(&table)
+	if errors.Is(err, sql.ErrNoRows) {
+		return "", nil
+	}
+	return table, err
 }

@@ -19,6 +19,8 @@ import (
 const (
 	// endName is the last entry of a full copy. A tar that is cut between two files looks complete without it.
 	endName = "framedb-end"
+	// versionRecord is the record of that entry which has the donor's Version.
+	versionRecord = "FRAMEDB.version"
 	// syncEvery is what a slow disk writes well within silenceTimeout.
 	syncEvery = 32 << 20
 	// keptFree is what a full copy leaves free, so that the agent can still write its log of Raft.
@@ -32,10 +34,11 @@ func isOwn(name string) bool {
 	return slices.Contains(own, name) || slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
-// writeDatabase writes the files of a data directory as a tar. Its server must not write meanwhile.
+// writeDatabase writes the files of a member's database as a tar. Its server must not write meanwhile.
 //
 // Errors: DamageError. The tar then lacks its end.
-func writeDatabase(ctx context.Context, w io.Writer, data string) error {
+func (d Dir) writeDatabase(ctx context.Context, w io.Writer) error {
+	data := d.join(dataName)
 	archive := tar.NewWriter(w)
 	err := fs.WalkDir(os.DirFS(data), ".", func(name string, entry fs.DirEntry, err error) error {
 		switch {
@@ -52,7 +55,11 @@ func writeDatabase(ctx context.Context, w io.Writer, data string) error {
 		return err
 	}
 
-	return errors.Join(archive.WriteHeader(&tar.Header{Name: endName}), archive.Close())
+	end := &tar.Header{Name: endName}
+	if notes, _ := d.Notes(); notes.Version != "" { // any joiner may try a copy whose version is unknown
+		end.PAXRecords = map[string]string{versionRecord: string(notes.Version)}
+	}
+	return errors.Join(archive.WriteHeader(end), archive.Close())
 }
 
 func writeFile(ctx context.Context, archive *tar.Writer, file pageFile) error {
@@ -81,7 +88,8 @@ func (d Dir) replaceDatabase(r io.Reader) error {
 	}
 	defer d.DeleteIncoming()
 
-	if err := receiveDatabase(r, incoming); err != nil {
+	notes, _ := d.Notes() // as for a donor
+	if err := receiveDatabase(r, incoming, notes.Version); err != nil {
 		return fmt.Errorf("receive the database: %w", err)
 	}
 	if err := d.vacate(); err != nil {
@@ -133,7 +141,7 @@ func moveDatabase(from, to string) error {
 }
 
 // receiveDatabase writes the files of a tar into an empty directory, and syncs them.
-func receiveDatabase(r io.Reader, dir string) error {
+func receiveDatabase(r io.Reader, dir string, own Version) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return err
@@ -147,6 +155,8 @@ func receiveDatabase(r io.Reader, dir string) error {
 		switch {
 		case err != nil:
 			return err
+		case Version(header.PAXRecords[versionRecord]).IsNewerThan(own):
+			return fmt.Errorf("the donor has MariaDB %s, and this member only %s", header.PAXRecords[versionRecord], own)
 		case header.Name == endName:
 			return syncDirs(dir, dirs)
 		case header.Typeflag == tar.TypeDir:

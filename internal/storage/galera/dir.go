@@ -47,9 +47,10 @@ func (d Dir) join(names ...string) string { return filepath.Join(string(d), file
 type Notes struct {
 	// Order is the number of the latest order that the agent has begun to obey.
 	Order uint64 `json:"order"`
-	// Era and Parameters are those of the latest start.
-	Era        uint64 `json:"era,omitempty"`
-	Parameters string `json:"parameters,omitempty"`
+	// Era, Version and Parameters are those of the latest start.
+	Version    Version `json:"version,omitempty"`
+	Era        uint64  `json:"era,omitempty"`
+	Parameters string  `json:"parameters,omitempty"`
 	// Password is that of the agent's own account in this server.
 	Password string `json:"password,omitempty"`
 	// Bucket is the identity of the bucket whose database this is, if any.

@@ -30,6 +30,8 @@ type Host interface {
 	Release(ctx context.Context, id wire.FrameDBID, bucket string, inFolder bool) error
 	// Observe returns a Server without ports if the directory is missing.
 	Observe(ctx context.Context, f Folder) (Server, error)
+	// Version returns that of the program which the next start would run, or "" if it cannot be run.
+	Version(ctx context.Context) Version
 	// Create initializes a database. The member must have none.
 	Create(ctx context.Context, f Folder) error
 	// Recover finishes InnoDB's recovery of a stopped server, and returns the last write that it has.

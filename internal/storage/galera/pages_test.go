@@ -106,7 +106,7 @@ func TestDonorWithABadPageGivesNoCompleteCopy(t *testing.T) {
 	donor, joiner := newDir(t, map[string]string{tableName: string(table)}), newDir(t, map[string]string{ticketName: "own"})
 
 	var archive bytes.Buffer
-	if err := writeDatabase(t.Context(), &archive, donor.join(dataName)); !isDamage(err) {
+	if err := donor.writeDatabase(t.Context(), &archive); !isDamage(err) {
 		t.Errorf("got %v from the donor, want damage", err)
 	}
 	if err := joiner.replaceDatabase(&archive); err == nil || filesOf(t, joiner)[ticketName] != "own" {

@@ -140,7 +140,7 @@ func (t *transfer) donate(ctx context.Context) error {
 
 	out := bufio.NewWriterSize(impatient{conn}, 1<<20)
 	fmt.Fprintln(out, kindFull, state)
-	if err := errors.Join(writeDatabase(ctx, out, t.dir.join(dataName)), out.Flush()); err != nil {
+	if err := errors.Join(t.dir.writeDatabase(ctx, out), out.Flush()); err != nil {
 		return t.dir.noteDamage(err)
 	}
 	return errors.Join(t.tell("continue"), t.tell("done "+state))

@@ -60,7 +60,7 @@ func TestFullCopyReplacesTheDatabaseAndNeverLooksCompleteWhenCut(t *testing.T) {
 		donated[ticketName], donated[grastateName] = "the donor's", "the donor's"
 
 		var archive bytes.Buffer
-		must(r, writeDatabase(t.Context(), &archive, newDir(t, donated).join(dataName)))
+		must(r, newDir(t, donated).writeDatabase(t.Context(), &archive))
 		former := map[string]string{"old/table.ibd": "old", ticketName: `{"ticket":"own","era":4}`, grastateName: "own"}
 		joiner := newDir(t, former)
 
@@ -194,6 +194,7 @@ func TestSetAsideKeepsOnlyADatabaseWithATicket(t *testing.T) {
 func TestParametersOfGaleraAreReserved(t *testing.T) {
 	for name, isRefused := range map[string]bool{
 		"wsrep_on": true, "loose-wsrep-on": true, "skip_wsrep_on": true, "innodb_flush_log_at_trx_commit": true, "max_connections": false,
+		"enforce_storage_engine": true, "binlog-ignore-db": true, "replicate_do_table": true, "skip_innodb": true, "innodb_buffer_pool_size": false,
 	} {
 		if err := CheckParameters(fmt.Appendf(nil, `{%q: 1}`, name)); (err != nil) != isRefused {
 			t.Errorf("%s: got %v, want a refusal: %v", name, err, isRefused)

@@ -90,7 +90,12 @@ func (d *dialect) create(serverForm string) string {
 	if own, differs := d.tables[tableOf(serverForm)]; differs {
 		return own
 	}
-	return serverForm
+	if d.tables != nil { // SQLite has no engines
+		return serverForm
+	}
+
+	// The server's default may be an engine without transactions, which Galera does not copy either.
+	return serverForm + " ENGINE=InnoDB"
 }
 
 // orReplace ends an INSERT that gives these columns the new values if the key exists.

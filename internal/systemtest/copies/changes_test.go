@@ -1,9 +1,12 @@
 package copies
 
 import (
+	"errors"
 	"slices"
+	"strings"
 	"testing"
 
+	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
@@ -16,6 +19,11 @@ func TestCopiesGrowFromOneAndFollowChanges(t *testing.T) {
 	s.StartReady()
 	a := s.Agents[0]
 	a.Framedb("storage create "+instance+" --node-tag site --wait 5m", 0, "1/1")
+
+	// Galera would not copy the rows of this engine.
+	single := s.connect(strings.TrimPrefix(s.await("it exists", func(*wire.PersistentInstance) bool { return true }).Status.URL, "mysql://"), true)
+	_, err := single.ExecContext(t.Context(), "ALTER TABLE data_table ENGINE=Aria")
+	agenttest.Must(t, errors.Join(err, single.Close()))
 	stop := s.write()
 
 	a.Framedb("storage update "+instance+" --copies 3 --wait 5m", 0, "ready", "3/3")
@@ -33,7 +41,7 @@ func TestCopiesGrowFromOneAndFollowChanges(t *testing.T) {
 
 	s.Add("n4").StartReady()
 	agenttest.Must(t, s.CatchUp())
-	a.AwaitOutput("storage move "+instance+" --from "+string(drained.Name)+" --wait 5m", 0, "n4")
+	s.moveTwiceWithOneKey(a, drained)
 	polltest.Until(t, "the previous copy is deleted", polltest.Holds(func() bool { return memberDir(drained) == "" }))
 	s.awaitPuts()
 
@@ -41,4 +49,22 @@ func TestCopiesGrowFromOneAndFollowChanges(t *testing.T) {
 		t.Errorf("got %d failed puts, want none; the first: %v", len(failures), failures[0])
 	}
 	s.checkMembers(3)
+}
+
+// moveTwiceWithOneKey moves a member to n4, and repeats that request when it has succeeded.
+func (s *site) moveTwiceWithOneKey(a, from *agenttest.Agent) {
+	s.t.Helper()
+	ctx := client.WithRequestID(s.t.Context(), "one-move")
+	move := func() error {
+		_, err := a.Client().MoveStorage(ctx, instance, wire.MoveStorage{From: from.Name, To: "n4"}, 0)
+		return err
+	}
+
+	polltest.Eventually(s.t, move) // gossip may not have brought the room of n4 yet
+	s.await("n4 has a complete member", func(p *wire.PersistentInstance) bool {
+		return slices.ContainsFunc(p.Members, func(m wire.StorageMember) bool { return m.Node == "n4" && m.Complete })
+	})
+	if err := move(); err != nil {
+		s.t.Errorf("got %v for the repeated move, want its first result", err)
+	}
 }
