@@ -37,7 +37,7 @@ import (
 //
 // # Guarantees
 //
-// A successful write is in the master's memory and in PutOptions.Replicas replicas. A
+// A successful write is in the master's memory and in enough replicas; see [frames.PutOptions]. A
 // write with an uncertain outcome returns ErrOutcomeUnknown and is never applied twice.
 // GetFramesAsync calls back exactly once for each accepted read. Each accepted decrement
 // is applied exactly once, or Close reports that it was not.

@@ -1429,8 +1429,8 @@ paths:
         spool is full, and 507 (`disk_full`) that the disk has no space for the frame. Both are temporary and have Retry-After.
         A stream may stall for 2 minutes, any other body for 1 minute.
       parameters:
-      - {name: ack, in: query, description: "acknowledgement level: received, master, replicated:<n> or durable; default: the source's setting, or else master", schema: {type: string, examples: [master, 'replicated:1', durable]}}
-      - {name: spool, in: query, description: "false keeps frames off the agent's disk: while a target is down, slow or full, they fail with a temporary error, as do the later frames of the request; received and durable then mean master", schema: {type: boolean, default: true}}
+      - {name: ack, in: query, description: "acknowledgement level: received, master, replicated:<n> or durable; default: the source's setting, or else the master and half of the members as replicas", schema: {type: string, examples: [master, 'replicated:1', durable]}}
+      - {name: spool, in: query, description: "false keeps frames off the agent's disk: while a target is down, slow or full, they fail with a temporary error, as do the later frames of the request; received and durable then mean the default", schema: {type: boolean, default: true}}
       - {name: frame, in: query, description: "key of a single frame, <source>?<updates>?<restarts>__<n>, percent-encoded; default: assigned by the agent", schema: {type: string}}
       - {name: size, in: query, description: "size of a single frame, <width>x<height>", schema: {type: string}}
       - {name: count, in: query, description: "reference count of each frame; default: the source's setting; not allowed with streams", schema: {type: integer, minimum: 0}}
@@ -1628,6 +1628,15 @@ paths:
       - {name: time, in: query, description: when the frame was taken, schema: {type: string, format: date-time}}
       - {name: format, in: query, description: "an ffmpeg format name such as bgr24, if the first bytes do not identify the format", schema: {type: string}}
       - {name: X-Framedb-Frame-Meta, in: header, description: "the writer's own data for consumers: JSON of at most 4 KiB, in UTF-8", schema: {type: string}}
+      - &replicaAck
+        name: ack
+        in: query
+        description: >-
+          By default, a write waits for half of the cluster's members as replicas, and a decrement for none. `master` waits for no
+          replica, and `replicated:n` for at least n. 503 with the field `replicas` means that only the master is known to have
+          the write. A retry waits again.
+        schema: {type: string}
+      - &replicaWait {name: wait, in: query, description: 'how long to wait for replicas: at most 10s, which is the default without ack; 3s with replicated:n', schema: {type: string}}
       requestBody: {required: true, content: {application/octet-stream: {schema: {type: string, contentMediaType: application/octet-stream}}}}
       responses:
         '201': {description: what was stored, content: {application/json: {schema: {$ref: '#/components/schemas/PutFrame'}}}}
@@ -1644,14 +1653,8 @@ paths:
       parameters:
       - {$ref: '#/components/parameters/key'}
       - *previousCluster
-      - &replicaAck
-        name: ack
-        in: query
-        description: >-
-          `master`, the default, or `replicated:n`, which waits until n replicas of the cluster have the write. 503 with the
-          field `replicas` means that only the master is known to have it. A retry waits again.
-        schema: {type: string}
-      - &replicaWait {name: wait, in: query, description: 'how long to wait for replicas: 3s by default, and at most 10s', schema: {type: string}}
+      - *replicaAck
+      - *replicaWait
       requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/DecrementFrames'}}}}
       responses:
         '200':
@@ -2261,7 +2264,7 @@ paths:
         is sent. A client that stalls for 60 s or averages less than 64 KiB/s is disconnected. A PUT is safe to repeat.
 
         With X-Framedb-Copy-Source there is no body. The copy gets the bytes, metadata and remaining time to live of the
-        source, which may be in another instance. If the request has `Accept: application/x-ndjson` and waits for no replicas,
+        source, which may be in another instance. If the request has `Accept: application/x-ndjson` and names no number of replicas,
         a copy that takes more than half a second answers with status 200 and lines of progress, as a backup does. The last
         line then has the ObjectInfo as `result`, or `failure`.
 
@@ -3964,6 +3967,7 @@ components:
         port: {$ref: '#/components/schemas/Port'}
         tls: {type: string, enum: [switching, 'on'], description: 'how Redis and Sentinel are reached over TCP; absent for plaintext'}
         sentinel_port: {$ref: '#/components/schemas/Port'}
+        joined_members: {type: integer, description: 'how many members of the cluster count for the wait for replicas; a new member counts once it has been in sync'}
         socket: {type: string, description: 'unix socket, when it runs on the node of the agent that answers'}
         modify_index: {type: integer}
     Resolved:
@@ -4529,7 +4533,7 @@ components:
         target: {$ref: '#/components/schemas/FrameDBID'}
         sizes: {type: array, maxItems: 64, items: {type: string}, description: "sizes to store; default: those in each mapping's metadata"}
         ref_count: {type: integer, minimum: 0, maximum: 2147483648, description: initial reference count; 0 uses the mapping's metadata}
-        ack: {type: string, description: 'received, master (the default), replicated:n or durable'}
+        ack: {type: string, description: 'received, master, replicated:n or durable; by default, the master and half of the members as replicas have the frame'}
         batch_frames: {type: integer, minimum: 0, maximum: 1000}
         batch_bytes: {type: integer, minimum: 0, maximum: 67108864}
         linger_ms: {type: integer, minimum: 0, maximum: 10000, description: how long a batch waits at most}

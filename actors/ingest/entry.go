@@ -26,6 +26,8 @@ type entry struct {
 	// again, so Redis need not remember its token.
 	unique  bool
 	noSpool bool // see ingest.Level.NoSpool
+	// masterOnly is true if the frame waits for no replica.
+	masterOnly bool
 
 	held     int  // guarded by partition.mu: references to the call's data
 	tried    bool // guarded by partition.mu: a write may have succeeded
@@ -57,6 +59,14 @@ func (e *entry) laneFrame(t *Target) frames.LaneFrame {
 		f.LeastCount = *t.RefCount
 	}
 	return f
+}
+
+// replicas returns the entry's wish for frames.PutOptions. A larger number includes all smaller ones.
+func (e *entry) replicas() int {
+	if e.masterOnly {
+		return frames.MasterOnly
+	}
+	return e.level.Replicas
 }
 
 // acked reports whether the frame was acknowledged on receipt. Such a frame must not fail.

@@ -146,19 +146,6 @@ func (f *Fetcher) clock() func() time.Time {
 // queuePause is the polling interval of an empty queue.
 const queuePause = 20 * time.Millisecond
 
-// level returns the acknowledgement level that a frame must reach before it is removed
-// from its input. The level is at least Master, because no other copy remains.
-func (f *Fetcher) level() ingest.Level {
-	route, err := f.Service.cfg.Router.Route(f.Source)
-	if err != nil {
-		return ingest.Level{}
-	}
-	if l := route.Settings.level(ingest.Level{}); l.Promise != ingest.Received {
-		return l
-	}
-	return ingest.Level{Promise: ingest.Master}
-}
-
 // ingestAll ingests frames and retries until each is accepted or permanently refused. It
 // returns the refusals by index.
 //
@@ -177,7 +164,7 @@ func (f *Fetcher) ingestAll(ctx context.Context, fs []ingest.Frame, grant *Grant
 		for i, at := range todo {
 			part[i] = fs[at]
 		}
-		results, err := f.Service.Ingest(ctx, f.Source, part, Options{Level: f.level(), Grant: grant.lend()})
+		results, err := f.Service.Ingest(ctx, f.Source, part, Options{Grant: grant.lend(), isOnlyCopy: true})
 		if err != nil && !errors.Is(err, wire.ErrOverloaded) {
 			return bad, err
 		}

@@ -149,7 +149,7 @@ func (m *Memory) writeAll(ctx context.Context, group []*write) {
 		return
 	}
 	batches := make([]frames.Lane, len(group))
-	opts := framewrite.Options{Once: true}
+	opts := framewrite.Options{Once: true, Replicas: frames.MasterOnly}
 	for i, w := range group {
 		batches[i] = w.batch
 		opts.Replicas = max(opts.Replicas, w.opts.Replicas)
@@ -164,7 +164,7 @@ func (m *Memory) writeAll(ctx context.Context, group []*write) {
 	}
 	for i, w := range group {
 		w.stored, w.err = stored[i], err
-		if isUnderReplicated(err) && w.opts.Replicas == 0 {
+		if isUnderReplicated(err) && w.opts.Replicas == frames.MasterOnly {
 			w.err = nil
 		}
 	}

@@ -150,14 +150,7 @@ func (p *partition) writeBatch(ctx context.Context, batch []*entry) error {
 			p.endLocked(e, nil, false, stored[i])
 		}
 	case isUnderReplicated(err):
-		p.lastErr = nil
-		for i, e := range batch {
-			if e.level.Replicas > 0 {
-				p.endLocked(e, err, false, frames.Stored{})
-			} else {
-				p.endLocked(e, nil, false, stored[i])
-			}
-		}
+		return p.underReplicatedLocked(batch, stored, err)
 	case isPermanent(err) && len(batch) == 1:
 		p.lastErr = nil
 		p.endLocked(batch[0], err, false, frames.Stored{})
@@ -170,6 +163,29 @@ func (p *partition) writeBatch(ctx context.Context, batch []*entry) error {
 		return err
 	}
 	return nil
+}
+
+// underReplicatedLocked ends a batch that the master has, and too few replicas. A frame that names a
+// number of replicas fails. One with the default level is kept, as while the cluster is down.
+func (p *partition) underReplicatedLocked(batch []*entry, stored []frames.Stored, err error) error {
+	var kept []*entry
+	for i, e := range batch {
+		switch {
+		case e.masterOnly:
+			p.endLocked(e, nil, false, stored[i])
+		case e.level.Replicas > 0:
+			p.endLocked(e, err, false, frames.Stored{})
+		default:
+			kept = append(kept, e)
+		}
+	}
+	if len(kept) == 0 {
+		p.lastErr = nil
+		return nil
+	}
+
+	p.failedLocked(kept, err)
+	return err
 }
 
 // writeSingly writes a refused batch frame by frame, so that only the bad frames fail.
@@ -237,11 +253,11 @@ func (p *partition) store(ctx context.Context, batch []*entry) ([]frames.Stored,
 		return nil, err
 	}
 	lane := frames.Lane{ID: p.id, Frames: make([]frames.LaneFrame, len(batch))}
-	opts := frames.PutOptions{ReplicaTimeout: p.service.cfg.ReplicaTimeout}
+	opts := frames.PutOptions{Replicas: frames.MasterOnly, ReplicaTimeout: p.service.cfg.ReplicaTimeout}
 	bytes := int64(0)
 	for i, e := range batch {
 		lane.Frames[i] = e.laneFrame(&target)
-		need := e.level.Replicas
+		need := e.replicas()
 		if e.call == nil { // from the spool
 			need = min(need, target.Replicas)
 		}

@@ -15,7 +15,8 @@ import (
 // A record of a spool is one frame for one target; integers are big endian:
 //
 //	0   1  version, 1
-//	1   1  flags, of which a reader ignores unknown ones; 1: entry.Announce, 2: entry.unique
+//	1   1  flags, of which a reader ignores unknown ones; 1: entry.Announce, 2: entry.unique,
+//	       4: entry.masterOnly
 //	2   2  replicas that must have the frame
 //	4   8  epoch of the sequence number
 //	12  8  sequence number in the partition
@@ -26,10 +27,11 @@ import (
 // The token replaces the frame's ID, so that field holds the arrival in Unix milliseconds.
 // An agent that refuses the field "time" can thus drain the spool after a downgrade.
 const (
-	recordVersion = 1
-	recordHead    = 36
-	flagGrouped   = 1
-	flagUnique    = 2
+	recordVersion  = 1
+	recordHead     = 36
+	flagGrouped    = 1
+	flagUnique     = 2
+	flagMasterOnly = 4
 )
 
 // payload encodes the entry as a record.
@@ -41,6 +43,9 @@ func (e *entry) payload() spool.Payload {
 	}
 	if e.unique {
 		b[1] |= flagUnique
+	}
+	if e.masterOnly {
+		b[1] |= flagMasterOnly
 	}
 	b = binary.BigEndian.AppendUint16(b, uint16(e.level.Replicas))
 	b = binary.BigEndian.AppendUint64(b, e.seq.Epoch)
@@ -83,7 +88,7 @@ func parseRecord(r spool.Record, source wire.SourceID, storage bool) (*entry, er
 		},
 		level:   ingest.Level{Replicas: int(binary.BigEndian.Uint16(b[2:]))},
 		seq:     frames.LaneSeq{Epoch: binary.BigEndian.Uint64(b[4:]), N: binary.BigEndian.Uint64(b[12:])},
-		arrived: r.At, unique: b[1]&flagUnique != 0,
+		arrived: r.At, unique: b[1]&flagUnique != 0, masterOnly: b[1]&flagMasterOnly != 0,
 	}
 	if ms, err := strconv.ParseInt(string(f.ID), 10, 64); err == nil { // older records have none
 		e.arrived = time.UnixMilli(ms)

@@ -22,14 +22,15 @@ func invalidField(field, format string, args ...any) error {
 	return wire.InField(field, wire.Errorf(wire.CodeInvalidArgument, format, args...))
 }
 
+// level returns the zero level if neither the request nor the settings name one.
 func (s *Settings) level(requested ingest.Level) ingest.Level {
 	if requested.Promise != "" {
 		return requested
 	}
-	if l, err := ingest.ParseLevel(string(s.Ack)); err == nil && l.Promise != "" {
+	if l, err := ingest.ParseLevel(string(s.Ack)); err == nil {
 		return l
 	}
-	return ingest.Level{Promise: ingest.Master}
+	return ingest.Level{}
 }
 
 // Stored settings may exceed today's limits, so these methods cap them.

@@ -39,7 +39,7 @@ const singlyAfterFull = time.Second
 // Redis; see pauseRun.
 func (p *partition) storeShared(ctx context.Context, t *Target, batch frames.Lane, opts frames.PutOptions, mayPause bool) ([]frames.Stored, error) {
 	var sharer framewrite.Sharer
-	if to, shares := t.Destination.(Sharer); shares && t.Groups && opts.Replicas == 0 { // replicas need the pixels of a local source too
+	if to, shares := t.Destination.(Sharer); shares && t.Groups && opts.Replicas <= 0 { // replicas need the pixels of a local source too
 		sharer = func(ctx context.Context, f *frames.LaneFrame) (_ framewrite.Commit, err error) {
 			commit, full := to.Offer(f)
 			if !full {
@@ -51,7 +51,10 @@ func (p *partition) storeShared(ctx context.Context, t *Target, batch frames.Lan
 			return func(_ bool, mark int64) { commit(mark) }, err
 		}
 	}
-	return framewrite.Share(ctx, sharer, batch.Frames, func() ([]frames.Stored, error) { return t.Destination.Store(ctx, batch, opts) })
+	return framewrite.Share(ctx, sharer, batch.Frames, func(onStored func([]frames.Stored)) ([]frames.Stored, error) {
+		batch.OnStored = onStored
+		return t.Destination.Store(ctx, batch, opts)
+	})
 }
 
 // pauseRun returns an error if the source has a run that should wait for shared memory. Waiting

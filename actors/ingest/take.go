@@ -26,6 +26,8 @@ type Options struct {
 	// arrivals holds when each frame was read. If it is nil, they arrive with the call.
 	// The pointer keeps Options comparable.
 	arrivals *[]time.Time
+	// isOnlyCopy says that the frames are deleted from their input afterwards, so Received is not enough.
+	isOnlyCopy bool
 }
 
 // Ingest ingests frames of a source in order, and returns one result per frame once each
@@ -65,11 +67,13 @@ type call struct {
 	frames  []ingest.Frame
 	opts    Options
 	level   ingest.Level
-	route   Route
-	targets []framewrite.Target // of route
-	rules   framewrite.Rules
-	start   time.Time
-	data    dataRef
+	// masterOnly is true if the level waits for no replica.
+	masterOnly bool
+	route      Route
+	targets    []framewrite.Target // of route
+	rules      framewrite.Rules
+	start      time.Time
+	data       dataRef
 
 	mu      sync.Mutex
 	results []ingest.Result // guarded by mu until done is closed
@@ -111,11 +115,7 @@ func (c *call) begin() error {
 	if len(c.route.Targets) == 0 {
 		return wire.Errorf(wire.CodeNotFound, "source %q has no mapping", c.source)
 	}
-	c.level = c.route.Settings.level(c.opts.Level)
-	c.level.NoSpool = false // results report the promise alone
-	if c.opts.Level.NoSpool && c.level.Promise != ingest.Replicated {
-		c.level = ingest.Level{Promise: ingest.Master}
-	}
+	c.chooseLevel()
 	c.targets = c.route.plannedTargets()
 	c.rules = framewrite.Rules{Sizes: c.route.Settings.Sizes, Count: max(0, int64(c.route.Settings.RefCount)), Replicas: c.level.Replicas}
 	if c.rules.Check(c.source, c.targets) != nil { // the targets have usable metadata, so the level is at fault
@@ -214,7 +214,7 @@ func (c *call) entries(i int) ([]*entry, error) {
 			continue
 		}
 		w.Key, w.Token = named.Key, token
-		out[t] = &entry{Write: w, call: c, frame: i, level: c.level, arrived: arrived, unique: f.Key == (wire.FrameKey{}) && f.ID == "", noSpool: c.opts.Level.NoSpool}
+		out[t] = &entry{Write: w, call: c, frame: i, level: c.level, masterOnly: c.masterOnly, arrived: arrived, unique: f.Key == (wire.FrameKey{}) && f.ID == "", noSpool: c.opts.Level.NoSpool}
 		if out[t].complete(); c.route.Targets[t].Storage {
 			if err := checkObjects(out[t].pairs); err != nil {
 				return nil, err
@@ -303,4 +303,28 @@ func (c *call) partialResults() []ingest.Result {
 		}
 	}
 	return out
+}
+
+// chooseLevel sets the level that the results report. The default level is reported as Master, and
+// also waits for the replicas that the cluster needs.
+func (c *call) chooseLevel() {
+	level := c.route.Settings.level(c.opts.Level)
+	level.NoSpool = false // results report the promise alone
+
+	switch level.Promise {
+	case ingest.Received:
+		if c.opts.Level.NoSpool || c.opts.isOnlyCopy {
+			level = ingest.Level{}
+		}
+	case ingest.Durable:
+		if c.opts.Level.NoSpool {
+			level = ingest.Level{}
+		}
+	}
+
+	c.masterOnly = level.Promise == ingest.Master || level.Promise == ingest.Received
+	if level.Promise == "" {
+		level.Promise = ingest.Master
+	}
+	c.level = level
 }

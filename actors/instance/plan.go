@@ -249,8 +249,12 @@ func (p *planner) coveringReplicas() int {
 }
 
 // mayShrink reports whether surplus members may be removed. That requires a confirmed
-// master that is not itself surplus.
+// master that is not itself surplus, and that writes no longer wait for those members.
 func (p *planner) mayShrink() bool {
+	if len(p.Stored) > 0 && p.Stored[0].JoinedMembers > p.Cluster.Replicas {
+		return false
+	}
+
 	m := p.masterMember()
 	return m != nil && !p.isSurplus(m)
 }

@@ -55,6 +55,9 @@ func (p *planner) report() Report {
 		}
 		instances = append(instances, row)
 	}
+	for i := range instances {
+		instances[i].JoinedMembers = p.joinedMembers(s.ReadyMembers)
+	}
 	if name, ok := p.Seen.namedMaster(); ok {
 		if m := p.Seen.memberAt(name); m != nil {
 			s.Master = m.ID
@@ -64,6 +67,19 @@ func (p *planner) report() Report {
 		s.ObservedGeneration = p.Cluster.Generation
 	}
 	return Report{Status: s, Instances: instances}
+}
+
+// joinedMembers returns wire.Instance.JoinedMembers: the most members that have been healthy together,
+// within the size of the cluster.
+func (p *planner) joinedMembers(healthy int) int {
+	before := 1
+	switch {
+	case len(p.Stored) > 0 && p.Stored[0].JoinedMembers > 0:
+		before = p.Stored[0].JoinedMembers
+	case p.Cluster.Status.Phase != wire.PhaseCreating:
+		before = p.Cluster.Replicas // the number was never stored, or has gone with the rows
+	}
+	return min(max(before, healthy), p.Cluster.Replicas)
 }
 
 // unobservedStatus returns the stored state with a new reason and phase.

@@ -64,7 +64,7 @@ func TestReportListsMembers(t *testing.T) {
 	}
 	full := wire.Instance{
 		ID: "x-redis-node-0", Kind: wire.KindMemory, Cluster: "x", NodeTag: "tag", Node: "node-1", Role: wire.RoleMaster,
-		Health: wire.HealthHealthy, Host: "h", Port: 6000, SentinelPort: 7000, Socket: "/s",
+		Health: wire.HealthHealthy, Host: "h", Port: 6000, SentinelPort: 7000, Socket: "/s", JoinedMembers: 4,
 	}
 	if r.Instances[0] != full {
 		t.Errorf("row %+v, want %+v", r.Instances[0], full)
@@ -174,5 +174,50 @@ func TestReportNamesADamageBeforeTheWaitsThatItCauses(t *testing.T) {
 	const want = "member x-redis-node-2 does not run: its backup is damaged"
 	if got := MakePlan(*in).Report.Status.Reason; !strings.HasPrefix(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestReportCountsMembersOnceTheyHaveJoined(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name                 string
+		phase                wire.Phase
+		before, wanted, down int
+		want                 int
+	}{
+		{"a new cluster", wire.PhaseCreating, 0, 5, 4, 1},
+		{"new members are missing", wire.PhaseDegraded, 1, 5, 2, 3},
+		{"all have joined", wire.PhaseDegraded, 3, 5, 0, 5},
+		{"members are down", wire.PhaseDegraded, 5, 5, 4, 5},
+		{"the number was never stored", wire.PhaseDegraded, 0, 5, 4, 5},
+		{"the cluster shrinks", wire.PhaseReady, 5, 3, 0, 3},
+	} {
+		in := healthy(5)
+		in.Cluster.Status.Phase, in.Cluster.Replicas = c.phase, c.wanted
+		in.Stored = []wire.Instance{{JoinedMembers: c.before}}
+		for i := range c.down {
+			in.Seen.Members[4-i].stop()
+		}
+
+		if got := MakePlan(*in).Report.Instances[0].JoinedMembers; got != c.want {
+			t.Errorf("%s: got %d joined members, want %d", c.name, got, c.want)
+		}
+	}
+}
+
+func TestShrinkBeginsWhenWritesNeedFewerReplicas(t *testing.T) {
+	t.Parallel()
+	for joined, want := range map[int]bool{5: false, 1: true} {
+		in := healthy(5)
+		in.Cluster.Replicas, in.Cluster.Quorum = 1, 1
+		in.Stored = []wire.Instance{{JoinedMembers: joined}}
+
+		got := slices.ContainsFunc(MakePlan(*in).Actions, func(a Action) bool {
+			apply, isApply := a.(Apply)
+			return isApply && apply.Spec.Replicas == 1
+		})
+		if got != want {
+			t.Errorf("with %d joined members: got a removal %v, want %v", joined, got, want)
+		}
 	}
 }

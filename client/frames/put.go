@@ -6,14 +6,20 @@ import (
 
 	"github.com/framedb/framedb/internal/frames/framewrite"
 	"github.com/framedb/framedb/internal/frames/groupstore"
+	"github.com/framedb/framedb/internal/replication/replicawait"
 )
+
+// MasterOnly, as PutOptions.Replicas, waits for no replica. A failover may then lose the write.
+const MasterOnly = replicawait.MasterOnly
 
 // PutOptions holds the options of a write.
 type PutOptions struct {
-	// Replicas is the number of replicas that must confirm the write (Redis WAIT). With 0, Put
-	// waits only for the master.
+	// Replicas is the least number of replicas that must confirm the write (Redis WAIT), or MasterOnly.
+	// Without MasterOnly, a write always waits for half of the cluster's members, rounded down. In a
+	// cluster of two, it does so only while the replica is online.
 	Replicas int
-	// ReplicaTimeout bounds the wait for replicas. The default is 1 s.
+	// ReplicaTimeout bounds the wait for replicas. The default is 10 s, or 1 s with Replicas.
+	// Each 10 MiB of the write add a second.
 	ReplicaTimeout time.Duration
 	// Share makes FrameDB.PutFrame also copy the frame to the local agent's shared memory, so
 	// that local readers have it as soon as Redis acknowledges it. This helps for frames above

@@ -67,13 +67,19 @@ type PutOptions struct {
 	// direct connection to the instance, the object expires later by the time that the put takes.
 	Expires time.Time
 	Condition
-	// Replicas is the number of a cluster's replicas that must confirm the write (Redis WAIT).
-	// ErrUnavailable with Field "replicas" then means that the master has the write, but too few
-	// replicas confirmed it in time, or the agent is too old to wait.
+	// Replicas is the least number of a cluster's replicas that must confirm the write (Redis WAIT), or
+	// MasterOnly. Without MasterOnly, a write always waits for half of the cluster's members, rounded
+	// down. In a cluster of two, it does so only while the replica is online.
+	// ErrUnavailable with Field "replicas" means that the master has the write, but too few
+	// replicas confirmed it in time.
 	Replicas int
-	// ReplicaTimeout bounds the wait for replicas. The default is 3 s, and the maximum 10 s.
+	// ReplicaTimeout bounds the wait for replicas. The maximum and default is 10 s; with Replicas,
+	// the default is 3 s. Each 10 MiB of the object add a second.
 	ReplicaTimeout time.Duration
 }
+
+// MasterOnly, as PutOptions.Replicas, waits for no replica. A failover may then lose the write.
+const MasterOnly = replicawait.MasterOnly
 
 // maxTTL, about 292 years, can be rounded up to whole milliseconds without an overflow.
 const maxTTL = math.MaxInt64 - time.Millisecond
@@ -212,8 +218,8 @@ type DeleteOptions struct {
 	ReplicaTimeout time.Duration
 }
 
-// DeleteWith is like Delete, but can wait for replicas. It also waits before it returns
-// ErrNotFound, so a retry confirms an earlier delete.
+// DeleteWith is like Delete, with a choice of the replicas to wait for. Both also wait before they
+// return ErrNotFound, so a retry confirms an earlier delete.
 func (s *Store) DeleteWith(ctx context.Context, key Key, opts DeleteOptions) error {
 	if err := key.Validate(); err != nil {
 		return err
@@ -229,13 +235,13 @@ func (s *Store) DeleteWith(ctx context.Context, key Key, opts DeleteOptions) err
 		return err
 	}
 
-	if opts.Replicas == 0 {
-		return b.Delete(ctx, key, opts.Condition)
-	}
-	if replicator, waits := b.(Replicator); waits {
+	if replicator, waits := b.(Replicator); waits && (opts.Replicas != 0 || opts.ReplicaTimeout != 0) {
 		return replicator.DeleteWith(ctx, key, opts)
 	}
-	return replicawait.NotACluster()
+	if opts.Replicas > 0 {
+		return replicawait.NotACluster()
+	}
+	return b.Delete(ctx, key, opts.Condition)
 }
 
 // Sweep frees abandoned uploads, replaced versions and expired objects. Call it

@@ -9,12 +9,13 @@ import (
 )
 
 // Ack selects when an ingested frame is acknowledged: AckReceived, AckMaster,
-// "replicated:n" with n from 1 to MaxReplicas-1, or AckDurable.
+// "replicated:n" with n from 1 to MaxReplicas-1, or AckDurable. The empty level waits for the master and
+// for half of the cluster's members as replicas.
 type Ack string
 
 const (
 	AckReceived Ack = "received" // the frame is in the agent's memory
-	AckMaster   Ack = "master"   // the master has the frame; the default
+	AckMaster   Ack = "master"   // the master has the frame, and a failover may lose it
 	AckDurable  Ack = "durable"  // the frame is in the agent's spool on disk, or committed by the database
 )
 
@@ -28,8 +29,7 @@ func (a Ack) Replicas() int {
 	return count
 }
 
-// Validate returns an ErrInvalidArgument for an unknown level. The empty level is valid
-// and means AckMaster.
+// Validate returns an ErrInvalidArgument for an unknown level. The empty level is valid.
 func (a Ack) Validate() error {
 	if slices.Contains([]Ack{"", AckReceived, AckMaster, AckDurable}, a) {
 		return nil

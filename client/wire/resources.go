@@ -151,6 +151,10 @@ type Instance struct {
 	SentinelPort int `json:"sentinel_port,omitempty"`
 	// TLS is the ClusterStatus.TLS of a Redis member's cluster.
 	TLS TLSState `json:"tls,omitempty"`
+	// JoinedMembers is the number of members of a Redis member's cluster that count for the wait for
+	// replicas. A new member counts once it has been in sync, and a member that is down still counts.
+	// With 0, all members count.
+	JoinedMembers int `json:"joined_members,omitempty"`
 	// Socket is the unix socket path on Node, empty where there is none.
 	Socket      string `json:"socket,omitempty"`
 	ModifyIndex uint64 `json:"modify_index"`

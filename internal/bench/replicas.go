@@ -19,7 +19,7 @@ func measureReplicas(b *bench) {
 	db, master := b.connect(a)
 
 	store := must(db.Client().Objects(b.ctx, wire.FrameDBID(benchCluster)))
-	for _, size := range []int{1 << 10, 100 << 10} {
+	for _, size := range []int{4 << 10, 1 << 20} {
 		data := newData(size)
 		b.compareReplicaWait(fmt.Sprintf("put of %d KiB by ID", size>>10), func(replicas int) error {
 			_, err := store.Put(b.ctx, "orders/2026/00000001.json", bytes.NewReader(data), objects.PutOptions{Replicas: replicas})
@@ -37,6 +37,6 @@ func (b *bench) compareReplicaWait(name string, write func(replicas int) error) 
 	b.compare(comparison{
 		name: name + ", waiting for a replica", peer: "no wait",
 		ours:   b.serial(1, func() error { return write(1) }),
-		theirs: b.serial(1, func() error { return write(0) }),
+		theirs: b.serial(1, func() error { return write(objects.MasterOnly) }),
 	})
 }

@@ -29,7 +29,7 @@ import (
 
 const briefWait = 20 * time.Millisecond
 
-// mirrored is an agent with the cluster "mem" of two members, and the source "cam".
+// mirrored is an agent with the cluster "mem" with replicas, and the source "cam".
 type mirrored struct {
 	*apitest.API
 	t               *testing.T
@@ -37,8 +37,10 @@ type mirrored struct {
 	master, replica *redis.Client
 }
 
-func newMirrored(t *testing.T) *mirrored {
-	m := &mirrored{API: apitest.Start(t), t: t, cluster: redistest.StartCluster(t, 2)}
+func newMirrored(t *testing.T) *mirrored { return newMirroredOf(t, 2) }
+
+func newMirroredOf(t *testing.T, members int) *mirrored {
+	m := &mirrored{API: apitest.Start(t), t: t, cluster: redistest.StartCluster(t, members)}
 	m.master, m.replica = m.cluster.Servers[0].Client(), m.cluster.Servers[1].Client()
 	m.Cluster("mem", m.cluster)
 	m.Propose(state.CreateMapping{Source: "cam", NodeTag: "node-1", Metadata: []byte(`{"sizes":["8x8"]}`)})
@@ -108,7 +110,8 @@ func TestReplicaWaitCoversPutsAndDeletes(t *testing.T) {
 		m.wantOnReplica("order", "")
 
 		resume := m.stall()
-		putString(t, store, "order", "the default waits for no replica")
+		_, err = store.Put(t.Context(), "order", strings.NewReader("open"), objects.PutOptions{Replicas: objects.MasterOnly})
+		m.must(err)
 		_, err = store.Put(t.Context(), "order", strings.NewReader("x"), objects.PutOptions{Replicas: 1, Condition: objects.Condition{IfAbsent: true}})
 		if !errors.Is(err, wire.ErrPrecondition) {
 			t.Errorf("got %v from a refused put, want ErrPrecondition", err)
@@ -308,7 +311,7 @@ func TestReplicaWaitRefusesBadOptions(t *testing.T) {
 	withoutReplicas := objects.New(struct{ objects.Backend }{})
 
 	for wait, field := range map[replicawait.Wait]string{
-		{Replicas: -1}:                           "replicas",
+		{Replicas: -2}:                           "replicas",
 		{Replicas: 1}:                            "replicas",
 		{Replicas: 1, Timeout: time.Microsecond}: "replica_timeout",
 		{Replicas: 1, Timeout: time.Minute}:      "replica_timeout",

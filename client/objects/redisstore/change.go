@@ -3,6 +3,7 @@ package redisstore
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -23,7 +24,20 @@ type change struct {
 	keys   []string
 	args   []any
 	value  []byte // the bytes of a put without parts
-	wait   replicawait.Wait
+	wait   replicawait.Write
+}
+
+// timeout limits the change including its retries.
+func (c change) timeout() time.Duration {
+	if !c.wait.IsNeeded() {
+		return commitTimeout
+	}
+	return commitTimeout + c.wait.Limit
+}
+
+// doneTTL returns how long Redis keeps the result of a change with this wait. It outlasts the change's timeout.
+func doneTTL(wait replicawait.Write) time.Duration {
+	return change{wait: wait}.timeout() + commitTimeout
 }
 
 // withTimeToSend doubles the timeouts for a value of two blocks, so that it needs no faster network.

@@ -17,7 +17,8 @@ import (
 )
 
 // Master returns a client for the current master; frames.Cluster implements it. The client
-// may be closed when the master changes, so every attempt asks again.
+// may be closed when the master changes, so every attempt asks again. With any other Master, a
+// write waits only for the replicas that its options name.
 type Master interface {
 	Redis(ctx context.Context) (*redis.Client, error)
 }

@@ -151,12 +151,12 @@ func (u *upload) commit(ctx context.Context, block []byte) (objects.Info, error)
 		Key: u.key, Size: u.src.Size(), Sum: u.src.Sum(), ContentType: u.opts.ContentType, User: u.opts.User,
 	}
 	keys := append(append(u.b.space.keys(u.key), donePrefix+u.version), u.parts...)
-	wait := replicawait.For(u.opts.Replicas, u.opts.ReplicaTimeout)
+	wait := u.b.replicaWait(u.opts.Replicas, u.opts.ReplicaTimeout, info.Size)
 	var answer []string
 	err := u.b.conditional(ctx, u.key, u.opts.Condition, func(cond, known string) (_ []string, err error) {
 		args := []any{u.version, info.Size, info.Sum.String(), u.sums, info.ContentType, encodeUser(info.User),
 			int64((u.opts.TTL + time.Millisecond - 1) / time.Millisecond), cond, known,
-			u.b.cfg.ReadGrace.Milliseconds(), u.b.cfg.PartSize, doneTTL.Milliseconds(),
+			u.b.cfg.ReadGrace.Milliseconds(), u.b.cfg.PartSize, doneTTL(wait).Milliseconds(),
 			string(u.key), u.slices, BlockSize / sliceSize * sliceSum, u.fixedExpiry(), probeOf(block)}
 		answer, err = u.b.apply(ctx, change{op: "put", script: putScript, keys: keys, args: args, value: block, wait: wait})
 		return answer, err
@@ -264,7 +264,7 @@ func (b *Backend) Delete(ctx context.Context, key objects.Key, c objects.Conditi
 	return b.DeleteWith(ctx, key, objects.DeleteOptions{Condition: c})
 }
 
-// DeleteWith is like Delete, but can wait for replicas.
+// DeleteWith is like Delete, with a choice of the replicas to wait for.
 func (b *Backend) DeleteWith(ctx context.Context, key objects.Key, opts objects.DeleteOptions) error {
 	if err := checkKey(key); err != nil {
 		return err
@@ -275,9 +275,9 @@ func (b *Backend) DeleteWith(ctx context.Context, key objects.Key, opts objects.
 		grace = 0
 	}
 
-	wait := replicawait.For(opts.Replicas, opts.ReplicaTimeout)
+	wait := b.replicaWait(opts.Replicas, opts.ReplicaTimeout, 0)
 	return b.conditional(ctx, key, opts.Condition, func(cond, known string) ([]string, error) {
-		args := []any{cond, known, grace.Milliseconds(), doneTTL.Milliseconds(), string(key)}
+		args := []any{cond, known, grace.Milliseconds(), doneTTL(wait).Milliseconds(), string(key)}
 		return b.apply(ctx, change{op: "delete", script: deleteScript, keys: keys, args: args, wait: wait})
 	})
 }

@@ -27,12 +27,9 @@ const (
 // lack of replicas. A new master across nodes does so until the first replica follows it.
 const firstReplicaTimeout = 10 * time.Second
 
-// commitTimeout limits a commit including its retries; a commit ignores the caller's
-// context. doneTTL is how long Redis keeps the commit's result, and must be longer.
-const (
-	commitTimeout = 15 * time.Second
-	doneTTL       = 30 * time.Second
-)
+// commitTimeout limits a commit including its retries, apart from the wait for replicas. A commit
+// ignores the caller's context.
+const commitTimeout = 15 * time.Second
 
 // withRetries runs the idempotent f until it succeeds, fails permanently or runs out of
 // attempts. sent reports whether an unanswered attempt may have reached Redis.
@@ -73,15 +70,15 @@ func (b *Backend) read(ctx context.Context, f func(context.Context, *redis.Clien
 }
 
 // once runs a commit with retries. The commit's version lets Redis recognize a repeat.
-func (b *Backend) once(ctx context.Context, master Master, op string, f func(context.Context, *redis.Client) error) error {
+func (b *Backend) once(ctx context.Context, master Master, c change, f func(context.Context, *redis.Client) error) error {
 	if ctx.Err() != nil {
 		return contextError(ctx)
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commitTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.timeout())
 	defer cancel()
 	sent, err := b.withRetries(ctx, master, f)
 	if sent && err != nil {
-		return wire.Errorf(wire.CodeOutcomeUnknown, "%s: the change may or may not have been applied: %v", op, err)
+		return wire.Errorf(wire.CodeOutcomeUnknown, "%s: the change may or may not have been applied: %v", c.op, err)
 	}
 	return err
 }

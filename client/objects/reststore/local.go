@@ -243,7 +243,7 @@ func (b *Backend) readForLocalPut(src *objects.Source, buffer func(size int) []b
 
 // putLocally reports false if it has not read from src.
 func (b *Backend) putLocally(ctx context.Context, key objects.Key, src *objects.Source, opts objects.PutOptions) (_ objects.Info, isDone bool, _ error) {
-	if opts.Replicas > 0 || len(key) > objects.MaxKey {
+	if opts.Replicas != 0 || opts.ReplicaTimeout != 0 || len(key) > objects.MaxKey {
 		return objects.Info{}, false, nil
 	}
 	call := b.local.Begin(ctx, b.id)

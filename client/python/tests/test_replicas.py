@@ -7,6 +7,8 @@ from agents import Agent
 from test_detour import scripted
 
 import framedb
+from framedb._transport.redis import Connection
+from framedb_api.framedb import RedisConn
 
 
 @pytest.mark.slow
@@ -23,6 +25,43 @@ def test_replicas_confirm_puts_deletes_and_decrements() -> None:
 
             key = db.put(db.map("camera", groups=False, ref_count=5).source, {"1x1": b"xyz"})
             assert [db.ack(key, replicas=1, request_id=name) for name in ("first", "first", "second")] == [4, 4, 3]
+    finally:
+        agent.remove()
+
+
+@pytest.mark.slow
+def test_default_writes_wait_for_half_of_the_members(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("framedb._transport.replicas._LIMIT", 0.01, raising=False)
+    agent = Agent()
+    try:
+        with framedb.connect(agent.start().addr, retry_for=120) as db:
+            db.create_cluster("three", replicas=3)
+            source = db.map("camera", groups=False).source
+            orders = db.objects("three")
+            cluster = db._data.route(source).cluster
+            replicas = [
+                Connection((m["host"], m["port"]), db._data._find_password())
+                for m in cluster.members
+                if m["role"] == "replica"
+            ]
+            for replica in replicas:
+                replica.execute("CLIENT", "PAUSE", 600_000, "WRITE")
+
+            orders.put("fast", b"x", replicas=0)
+            db.put(source, {"1x1": b"xyz"}, replicas=0)
+            for write in (
+                lambda: db.put(source, {"1x1": b"xyz"}),
+                lambda: RedisConn(source, db._data).store({"output": b"x"}),
+                lambda: orders.put("order", b"paid", if_absent=True),  # a repeat would fail its own condition
+            ):
+                with pytest.raises(framedb.UnavailableError, match="the master has the write") as e:
+                    write()
+                assert e.value.field == "replicas"
+
+            for replica in replicas:
+                replica.execute("CLIENT", "UNPAUSE")
+                replica.close()
+            orders.delete("order")
     finally:
         agent.remove()
 

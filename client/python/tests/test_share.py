@@ -81,13 +81,13 @@ def test_outbox_is_not_reused_after_a_failed_write(db: framedb.FrameDB, source: 
     sharer, agent, offer = Sharer(), db._client.current(), Offer(FOR_CONSUMERS, Master("alpha", "", 0))
     key, files = f"{source}?0?0__1__1x1", []
 
-    def time_out(_: bytes, copies: Mapping[str, FileCopy]) -> int:
+    def time_out(_: bytes, copies: Mapping[str, FileCopy], on_stored: object) -> None:
         files.append(os.dup(copies[key].file))
         raise framedb.OutcomeUnknownError("no answer")
 
     with pytest.raises(framedb.OutcomeUnknownError):
         sharer.share(agent, offer, {key: b"a" * (1 << 20)}, time_out)
-    sharer.share(agent, offer, {key: b"b" * (1 << 20)}, lambda _, copies: len(copies))
+    sharer.share(agent, offer, {key: b"b" * (1 << 20)}, lambda _, copies, on_stored: on_stored(len(copies)))
     with os.fdopen(files[0], "rb") as file:
         assert set(file.read(1 << 20)) == {ord("a")}
 
@@ -98,7 +98,7 @@ def test_failed_writes_leave_no_outboxes_open(db: framedb.FrameDB, source: str, 
     sharer, agent, offer = Sharer(), db._client.current(), Offer(FOR_CONSUMERS, Master("alpha", "", 0))
     key, failures, files = f"{source}?0?0__1__1x1", [], set()
 
-    def fail(_: bytes, copies: Mapping[str, FileCopy]) -> int:
+    def fail(_: bytes, copies: Mapping[str, FileCopy], on_stored: object) -> None:
         files.update(os.fstat(copy.file).st_ino for copy in copies.values())
         raise error("failed")
 

@@ -154,6 +154,11 @@ func (s *Service) PutFrame(c *gin.Context) (web.Reply, error) {
 
 // storeFrame stores the body as a size of the frame.
 func (s *Service) storeFrame(c *gin.Context, to destination, f framewrite.Frame, size string) (web.Reply, error) {
+	wait, err := web.ReplicaWait(c, s.cfg.Store.View, wire.FrameDBID(to.mapping.Cluster))
+	if err != nil {
+		return web.Reply{}, err
+	}
+
 	reserved, _ := s.cfg.Memory.Take(0) // reserving nothing cannot fail
 	defer reserved.Release()
 	body, err := web.ReadFrame(c, reserved)
@@ -165,13 +170,16 @@ func (s *Service) storeFrame(c *gin.Context, to destination, f framewrite.Frame,
 	}
 	f.Sizes = []framewrite.Size{{Name: size, Data: body}}
 	target := framewrite.Target{Tag: to.mapping.NodeTag, Metadata: metadata.Parse(to.mapping.Metadata)}
-	writes, err := framewrite.Plan(f, []framewrite.Target{target}, framewrite.Rules{Chosen: true})
+	writes, err := framewrite.Plan(f, []framewrite.Target{target}, framewrite.Rules{Chosen: true, Replicas: wait.Replicas})
 	if err == nil {
-		_, err = framewrite.Store(c.Request.Context(), (*redismaster.Client)(to.Cluster), writes, framewrite.Options{Sharer: s.sharer(to.mapping.Cluster)})
+		opts := framewrite.Options{Replicas: wait.Replicas, ReplicaTimeout: wait.Timeout, Sharer: s.sharer(to.mapping.Cluster)}
+		_, err = framewrite.Store(c.Request.Context(), (*redismaster.Client)(to.Cluster), writes, opts)
 	}
 	if err != nil {
 		return web.Reply{}, err
 	}
+
+	wait.Confirm(c.Writer.Header())
 	return web.Created(wire.PutFrame{
 		Keys: []string{f.Key.Data(size), f.Key.Count()},
 		Node: to.mapping.NodeTag, To: to.mapping.Cluster, Count: writes[0].Count,

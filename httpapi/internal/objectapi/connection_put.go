@@ -14,6 +14,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/traffic"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/replication/replicawait"
 	"github.com/framedb/framedb/internal/storage/localconn"
 )
 
@@ -54,6 +55,9 @@ func (l *connection) put(ctx context.Context, request localconn.Message) error {
 
 // mayBeRepeated reports whether a put has changed nothing, and may succeed later or at another agent.
 func mayBeRepeated(err error) bool {
+	if replicawait.IsUnconfirmed(err) {
+		return false
+	}
 	return errors.Is(err, wire.ErrUnavailable) || errors.Is(err, wire.ErrOverloaded)
 }
 

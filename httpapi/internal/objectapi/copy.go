@@ -16,7 +16,7 @@ import (
 
 // copy is like objects.Copy. A copy onto its own key writes no bytes if the bucket can link them.
 func (s *Service) copy(ctx context.Context, to, from objectRef, opts objects.CopyOptions) (objects.Info, error) {
-	if to.id == from.id && to.key == from.key && opts.Replicas == 0 {
+	if to.id == from.id && to.key == from.key && opts.Replicas <= 0 {
 		if info, err := s.relink(ctx, to, opts); !errors.Is(err, bodies.ErrNotRelinked) {
 			return info, err
 		}

@@ -303,7 +303,7 @@ func (s *Service) copyObject(c *gin.Context, to objectRef, wait replicawait.Wait
 	}
 	http.NewResponseController(web.Unwrap(c.Writer)).SetWriteDeadline(time.Time{})
 	opts := objects.CopyOptions{Condition: cond, Replicas: wait.Replicas, ReplicaTimeout: wait.Timeout}
-	if c.GetHeader("Accept") == wire.MediaLines && wait.Replicas == 0 {
+	if c.GetHeader("Accept") == wire.MediaLines && wait.Replicas <= 0 {
 		return s.copyWithProgress(c, to, from, opts)
 	}
 

@@ -14,8 +14,8 @@ import (
 // ReplicaWait reads ?ack= and ?wait= of a write to an instance. It refuses a wait that cannot succeed.
 func ReplicaWait(c *gin.Context, view func() *state.View, id wire.FrameDBID) (replicawait.Wait, error) {
 	wait, err := parseReplicaWait(c)
-	if err != nil || wait.Replicas == 0 {
-		return replicawait.Wait{}, err
+	if err != nil || wait.Replicas <= 0 {
+		return wait, err
 	}
 
 	v := view()
@@ -35,7 +35,7 @@ func ReplicaWait(c *gin.Context, view func() *state.View, id wire.FrameDBID) (re
 }
 
 func parseReplicaWait(c *gin.Context) (wait replicawait.Wait, err error) {
-	if !strings.Contains(c.Request.URL.RawQuery, "ack=") {
+	if query := c.Request.URL.RawQuery; !strings.Contains(query, "ack=") && !strings.Contains(query, "wait=") {
 		return wait, nil
 	}
 	q, err := QueryOf(c)
@@ -44,8 +44,12 @@ func parseReplicaWait(c *gin.Context) (wait replicawait.Wait, err error) {
 	}
 
 	ack := wire.Ack(q.Get("ack"))
-	if ack == "" || ack == wire.AckMaster {
-		return wait, nil
+	if ack == wire.AckMaster {
+		return replicawait.Wait{Replicas: replicawait.MasterOnly}, nil
+	}
+	if ack == "" {
+		timeout, err := ParseWait(q, 0)
+		return replicawait.For(0, timeout), err
 	}
 	if ack.Validate() != nil || ack.Replicas() == 0 {
 		return wait, wire.InField("ack", fmt.Errorf("%q is not allowed here: give master, or replicated:n with n from 1 to %d",

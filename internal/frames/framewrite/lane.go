@@ -58,6 +58,9 @@ type Lane struct {
 	Frames []LaneFrame
 	// Groups is optional. It makes sure that the frames find their consumer groups.
 	Groups *LaneGroups
+	// OnStored is optional. It gets the lane's results as soon as the master has the frames, while the
+	// call still waits for replicas. A retry calls it again.
+	OnStored func([]Stored)
 }
 
 // LaneGroups describes the subscriptions that must exist before a lane's frames are stored.

@@ -17,32 +17,40 @@ type Sharer func(ctx context.Context, f *LaneFrame) (Commit, error)
 // A Commit ends an offer. mark is that of Stored.
 type Commit func(stored bool, mark int64)
 
-// Share offers frames to s, which may be nil, calls store, and then commits each offer, even
-// after a panic. Consumers get an offered frame only under the mark that its own write has
-// produced, so a failed write, a duplicate or a failover cannot give them other bytes than Redis
-// would.
-func Share(ctx context.Context, s Sharer, frames []LaneFrame, store func() ([]Stored, error)) (stored []Stored, err error) {
+// Share offers frames to s, which may be nil, calls store, and commits each offer once, even after
+// a panic. Consumers get an offered frame only under the mark that its own write has produced, so a
+// failed write, a duplicate or a failover cannot give them other bytes than Redis would.
+//
+// store gets the value for Lane.OnStored, so that consumers do not wait for the replicas.
+func Share(ctx context.Context, s Sharer, frames []LaneFrame, store func(onStored func([]Stored)) ([]Stored, error)) (stored []Stored, err error) {
 	if s == nil {
-		return store()
+		return store(nil)
 	}
+
 	commits := make([]Commit, len(frames))
-	defer func() {
+	commitAll := func(results []Stored) {
 		for i, commit := range commits {
+			commits[i] = nil
 			switch {
 			case commit == nil:
-			case err != nil || i >= len(stored):
+			case i >= len(results):
 				commit(false, 0)
 			default:
-				commit(!stored[i].Duplicate, stored[i].Mark)
+				commit(!results[i].Duplicate, results[i].Mark)
 			}
 		}
-	}()
+	}
+	defer commitAll(nil)
+
 	for i := range frames {
 		if commits[i], err = s(ctx, &frames[i]); err != nil {
 			return nil, err
 		}
 	}
-	return store()
+	if stored, err = store(commitAll); err == nil {
+		commitAll(stored)
+	}
+	return stored, err
 }
 
 // maxOffers bounds the frames of one write that a program offers, because each needs a connection

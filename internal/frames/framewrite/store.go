@@ -1,7 +1,6 @@
 package framewrite
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -23,13 +22,10 @@ const (
 // MinRate is the transfer rate that timeouts assume, in bytes per second.
 const MinRate = 10 << 20
 
-const defaultReplicaTimeout = time.Second
-
 // Options holds the options of a write.
 type Options struct {
-	// Replicas is the number of replicas that must confirm the write (Redis WAIT).
-	Replicas int
-	// ReplicaTimeout bounds the wait for replicas. The default is 1 s.
+	// Replicas and ReplicaTimeout are those of frames.PutOptions.
+	Replicas       int
 	ReplicaTimeout time.Duration
 	// Once skips duplicates, and so makes the call safe to repeat. A frame is a duplicate if its
 	// token was stored in the last ten minutes, or if its position is not after its lane's last.
@@ -47,14 +43,7 @@ func (o *Options) timeout(bytes int) time.Duration {
 	if o.Once {
 		timeout += redismaster.StallTimeout
 	}
-	if o.Replicas > 0 {
-		timeout += o.replicaTimeout()
-	}
 	return timeout
-}
-
-func (o *Options) replicaTimeout() time.Duration {
-	return cmp.Or(max(o.ReplicaTimeout, 0), defaultReplicaTimeout)
 }
 
 // Store atomically stores frames with their counts, formats and announcements, and records their
@@ -74,8 +63,8 @@ func Store(ctx context.Context, m *redismaster.Client, writes []Write, o Options
 	for i := range writes {
 		frames[i] = writes[i].LaneFrame()
 	}
-	return Share(ctx, o.Sharer, frames, func() ([]Stored, error) {
-		stored, err := StoreLanes(ctx, m, []Lane{{Frames: frames}}, o)
+	return Share(ctx, o.Sharer, frames, func(onStored func([]Stored)) ([]Stored, error) {
+		stored, err := StoreLanes(ctx, m, []Lane{{Frames: frames, OnStored: onStored}}, o)
 		return stored[0], err
 	})
 }
@@ -94,18 +83,23 @@ func StorePairs(ctx context.Context, m *redismaster.Client, pairs []Pair, o Opti
 	if total.add(pairs); total.err() != nil || len(pairs) == 0 {
 		return total.err()
 	}
+
+	wait := o.replicaWait(m, total.bytes)
 	return m.Do(ctx, false, func(cn *redismaster.Conn) error {
 		end := cn.Within(ctx, o.timeout(total.bytes))
 		sendMSET(cn, pairs)
-		err := o.flush(cn)
+		err := wait.flush(cn)
 		if err == nil {
 			err = cn.Status()
 		}
-		err = o.confirm(cn, true, err)
+		err = wait.readFirstStep(cn, true, err)
 		if !end() {
 			cn.Broken = true
 		}
-		return err
+		if err != nil {
+			return err
+		}
+		return wait.finish(ctx, cn)
 	})
 }
 
@@ -129,6 +123,7 @@ type call struct {
 	announcement *groupstore.Announcement // if not nil, it replaces that of the only frame
 
 	announces bool // at least one frame has Announce
+	wait      replicaWait
 
 	results [][]Stored
 	sent    bool // the transaction of this attempt may have been executed
@@ -142,6 +137,7 @@ func (c *call) store(ctx context.Context) error {
 	if err != nil || frames == 0 {
 		return err
 	}
+	c.wait = c.opts.replicaWait(c.master, bytes)
 	timeout, run := c.opts.timeout(bytes), c.storeAll
 	if c.opts.Once {
 		run = c.storeNew
@@ -156,6 +152,9 @@ func (c *call) store(ctx context.Context) error {
 		}
 		if !end() {
 			cn.Broken = true
+		}
+		if err == nil {
+			err = c.wait.finish(ctx, cn)
 		}
 		uncertain = uncertain || c.sent && isLost(err) && !redismaster.IsFinal(err)
 		return err
@@ -232,6 +231,15 @@ func (c *call) storeAll(cn *redismaster.Conn) error {
 		return redismaster.Final(wire.Errorf(wire.CodeInternal, "Redis aborted the transaction and stored nothing; write again"))
 	}
 	return err
+}
+
+// reportStored gives each lane its results, before the replicas have confirmed them.
+func (c *call) reportStored() {
+	for i, l := range c.lanes {
+		if l.OnStored != nil {
+			l.OnStored(c.results[i])
+		}
+	}
 }
 
 // announceFunction returns the Lua function that announces the call's frames. Only group_adopt

@@ -273,7 +273,7 @@ func TestShareCommitsEveryOffer(t *testing.T) {
 			}
 			return func(stored bool, mark int64) { got = append(got, fmt.Sprintf("%s %v %d", f.Frame, stored, mark)) }, err
 		}
-		Share(t.Context(), sharer, []LaneFrame{{Frame: "a"}, {Frame: "b"}}, func() ([]Stored, error) {
+		Share(t.Context(), sharer, []LaneFrame{{Frame: "a"}, {Frame: "b"}}, func(func([]Stored)) ([]Stored, error) {
 			return []Stored{{Mark: 7}, {Duplicate: true}}, c.storeErr
 		})
 		if !slices.Equal(got, c.want) {

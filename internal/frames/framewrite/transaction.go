@@ -12,7 +12,6 @@ import (
 	"github.com/framedb/framedb/internal/frames/groupstore"
 	"github.com/framedb/framedb/internal/frames/redismaster"
 	"github.com/framedb/framedb/internal/frames/resp"
-	"github.com/framedb/framedb/internal/replication/replicawait"
 )
 
 // AnnouncingKey is an empty key that a write with Options.Once sets before the frames that it
@@ -222,7 +221,7 @@ func (tx *transaction) execute(cn *redismaster.Conn) (done bool, err error) {
 	if !lone {
 		cn.Command("EXEC")
 	}
-	err = c.opts.flush(cn)
+	err = c.wait.flush(cn)
 	if c.sent = cn.Sent(); err == nil {
 		err = tx.newSizes.confirm(cn, records, redismaster.Cache[sizeCache](c.master))
 	}
@@ -231,7 +230,10 @@ func (tx *transaction) execute(cn *redismaster.Conn) (done bool, err error) {
 	} else if err == nil {
 		done, err = tx.readResults(cn, queued, announcement)
 	}
-	return done, c.opts.confirm(cn, done, err)
+	if err == nil && done {
+		c.reportStored()
+	}
+	return done, c.wait.readFirstStep(cn, done, err)
 }
 
 // readResults reads the replies to MULTI, the queued commands and EXEC.
@@ -265,35 +267,4 @@ func (tx *transaction) readResults(cn *redismaster.Conn, queued, announcement in
 		tx.marks[i].result.Mark = max(0, mark)
 	}
 	return true, nil
-}
-
-// flush sends the buffered write, and then WAIT if replicas are asked for.
-func (o *Options) flush(cn *redismaster.Conn) error {
-	if err := cn.Flush(); err != nil || o.Replicas <= 0 {
-		return err
-	}
-	// WAIT has a flush of its own, so that Sent is accurate for the write.
-	cn.Command("WAIT", strconv.Itoa(o.Replicas), redismaster.Milliseconds(o.replicaTimeout()))
-	return cn.Flush()
-}
-
-// confirm returns the error of the write, or else checks the reply to WAIT if the write was done.
-func (o *Options) confirm(cn *redismaster.Conn, done bool, err error) error {
-	if o.Replicas <= 0 {
-		return err
-	}
-	if err != nil {
-		cn.Broken = true // the reply to WAIT is still unread
-		return err
-	}
-	reply, err := cn.Reply(0)
-	if isLost(err) {
-		return err
-	}
-
-	confirmed, _ := reply.(int64)
-	if err := replicawait.For(o.Replicas, o.replicaTimeout()).CheckCount(confirmed); done && err != nil {
-		return redismaster.Final(err)
-	}
-	return nil
 }

@@ -3,6 +3,7 @@ package redismaster
 import (
 	"context"
 	"strconv"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -18,10 +19,60 @@ func (w Waiting) Redis(ctx context.Context) (*redis.Client, error) {
 	return w.Client.goRedis(ctx, forReplicaWaits)
 }
 
+var _ replicawait.Cluster = (*Client)(nil)
+
+// JoinedMembers implements replicawait.Cluster.
+func (c *Client) JoinedMembers() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return replicawait.JoinedMembers(c.members)
+}
+
+// RecheckMembers implements replicawait.Cluster.
+func (c *Client) RecheckMembers() {
+	if follower, follows := c.cfg.Directory.(Follower); follows {
+		follower.Missed() // a removed cluster ends the wait by closing its connection
+	}
+}
+
+// AwaitReplicas is [replicawait.Write.Await] for a write on cn.
+func (cn *Conn) AwaitReplicas(ctx context.Context, wait replicawait.Write) error {
+	return wait.Await(writer{ctx, cn})
+}
+
+// writer is the replicawait.Master of one call.
+type writer struct {
+	ctx context.Context
+	cn  *Conn
+}
+
+func (w writer) Wait(replicas int, timeout time.Duration) (int64, error) {
+	reply, err := w.do("WAIT", strconv.Itoa(replicas), Milliseconds(timeout))
+	confirmed, _ := reply.(int64)
+	return confirmed, err
+}
+
+func (w writer) Replication() (string, error) {
+	reply, err := w.do("INFO", "replication")
+	info, _ := reply.(string)
+	return info, err
+}
+
+func (w writer) do(command ...string) (reply any, err error) {
+	err = w.cn.WithContext(w.ctx, func() (err error) {
+		w.cn.Command(command...)
+		if err = w.cn.Flush(); err == nil {
+			reply, err = w.cn.Reply(MaxReply)
+		}
+		return err
+	})
+	return reply, err
+}
+
 // DoReplicated is like DoTracked, but each attempt that succeeds also waits for replicas. If the
 // master changes meanwhile, op counts as unanswered. See replicawait.IsUnconfirmed for a further error.
 func (c *Client) DoReplicated(ctx context.Context, repeatable bool, wait replicawait.Wait, op func(*Conn) error) error {
-	if wait.Replicas == 0 {
+	if wait.Replicas <= 0 {
 		return c.DoTracked(ctx, repeatable, op)
 	}
 

@@ -43,7 +43,7 @@ func (c *Client) master(ctx context.Context) (*link, error) {
 
 // Follower is a Directory that looks for a cluster which is no longer at its members' addresses.
 type Follower interface {
-	// Missed is called whenever no master is found. It must not block. An error ends the retries.
+	// Missed is called whenever no master is found, or replicas are missing. It must not block. An error ends the retries.
 	Missed() error
 }
 

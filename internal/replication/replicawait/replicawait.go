@@ -1,5 +1,5 @@
-// Package replicawait describes how a put, a delete or a decrement waits for the replicas of a
-// cluster: its limits, its form in HTTP, and its errors.
+// Package replicawait describes how a put, a delete, a frame or a decrement waits for the replicas
+// of a cluster: how many it needs, its limits, its form in HTTP, and its errors.
 package replicawait
 
 import (
@@ -15,9 +15,13 @@ import (
 )
 
 const (
-	// DefaultTimeout outlasts a planned failover, during which replicas confirm only once a second.
+	// MasterOnly, as a number of replicas, waits for none.
+	MasterOnly = -1
+
+	// DefaultTimeout is for a caller who names a number of replicas. It outlasts a planned failover,
+	// during which replicas confirm only once a second.
 	DefaultTimeout = 3 * time.Second
-	// MaxTimeout fits into the time that the commit of an object may take.
+	// MaxTimeout is for all other writes. Within it, the replicas follow a new master.
 	MaxTimeout = 10 * time.Second
 
 	// Header says that at least this many replicas have the write. Older agents ignore the wish
@@ -32,20 +36,24 @@ const (
 	field = "replicas"
 )
 
-// Wait is a caller's wish. The zero value waits for nothing.
+// Wait is a caller's wish. With the zero value, a decrement waits for nothing, and a [Write] for the
+// replicas that its cluster needs.
 type Wait struct {
 	Replicas int
 	Timeout  time.Duration
 }
 
-// For returns the wait for some replicas. A timeout of 0 means DefaultTimeout.
+// For returns the wait for some replicas. A timeout of 0 means the default.
 func For(replicas int, timeout time.Duration) Wait {
+	if replicas <= 0 {
+		return Wait{Replicas: replicas, Timeout: min(timeout, MaxTimeout)}
+	}
 	return Wait{Replicas: replicas, Timeout: cmp.Or(timeout, DefaultTimeout)}
 }
 
 // Validate returns ErrInvalidArgument with Field "replicas" or "replica_timeout".
 func (w Wait) Validate() error {
-	if w.Replicas < 0 || w.Replicas >= wire.MaxReplicas {
+	if w.Replicas < MasterOnly || w.Replicas >= wire.MaxReplicas {
 		return wire.InField(field, fmt.Errorf("%d is out of range: give 0 to %d", w.Replicas, wire.MaxReplicas-1))
 	}
 
@@ -56,9 +64,9 @@ func (w Wait) Validate() error {
 	return nil
 }
 
-// Longest returns the time that the wait may add to a call.
+// Longest returns the time that the wait may add to a decrement.
 func (w Wait) Longest() time.Duration {
-	if w.Replicas == 0 {
+	if w.Replicas <= 0 {
 		return 0
 	}
 	return w.Timeout
@@ -66,10 +74,15 @@ func (w Wait) Longest() time.Duration {
 
 // Query returns the parameters that ask an agent to wait.
 func (w Wait) Query() url.Values {
-	if w.Replicas == 0 {
-		return nil
+	switch {
+	case w.Replicas > 0:
+		return url.Values{"ack": {"replicated:" + strconv.Itoa(w.Replicas)}, "wait": {w.Timeout.String()}}
+	case w.Replicas < 0:
+		return url.Values{"ack": {string(wire.AckMaster)}}
+	case w.Timeout > 0:
+		return url.Values{"wait": {w.Timeout.String()}}
 	}
-	return url.Values{"ack": {"replicated:" + strconv.Itoa(w.Replicas)}, "wait": {w.Timeout.String()}}
+	return nil
 }
 
 // Confirm sets Header in the answer to a write whose wait has succeeded.
@@ -81,7 +94,7 @@ func (w Wait) Confirm(answer http.Header) {
 
 // CheckAnswer returns an error for IsUnconfirmed unless an agent's successful answer confirms the replicas.
 func (w Wait) CheckAnswer(answer http.Header) error {
-	if w.Replicas == 0 {
+	if w.Replicas <= 0 {
 		return nil
 	}
 	if confirmed, _ := strconv.Atoi(answer.Get(Header)); confirmed >= w.Replicas {

@@ -127,8 +127,13 @@ func (s *site) put(replicas int) {
 	s.T.Helper()
 	s.puts++
 	key := objects.Key(fmt.Sprint("order-", s.puts))
+	ack := "master"
+	if replicas > 0 {
+		ack = fmt.Sprint("replicated:", replicas)
+	}
+
 	polltest.Until(s.T, "a confirmed put", func() error {
-		path := fmt.Sprintf("/v1/framedbs/%s/objects/%s?ack=replicated:%d", orders, key, replicas)
+		path := fmt.Sprintf("/v1/framedbs/%s/objects/%s?ack=%s", orders, key, ack)
 		return s.Agents[0].Ask(http.MethodPut, path, string(key), new(any))
 	})
 	s.ledger = append(s.ledger, key)

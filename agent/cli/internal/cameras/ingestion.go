@@ -99,7 +99,7 @@ func (fl *ingestionFlags) add(a *command.App, cmd *cobra.Command) {
 	f.StringVar((*string)(&fl.spec.Target), "target", "", "the persistent instance that stores the frames (default: the source's cluster)")
 	f.StringSliceVar(&fl.spec.Sizes, "sizes", nil, "the sizes to store, such as 1920x1080,608x608 (default: from the mapping's metadata)")
 	f.IntVar(&fl.spec.RefCount, "ref-count", 0, "reference count of each frame (default: from the mapping's metadata)")
-	f.StringVar((*string)(&fl.spec.Ack), "ack", "", "what an acknowledgement means: received, master, replicated:N or durable (default master)")
+	f.StringVar((*string)(&fl.spec.Ack), "ack", "", "what an acknowledgement means: received, master, replicated:N or durable (default: most members have the frame)")
 	f.IntVar(&fl.spec.BatchFrames, "batch-frames", 0, "write a batch when it has this many frames")
 	f.Var(&fl.batchBytes, "batch-bytes", "write a batch when it has this many bytes")
 	f.DurationVar(&fl.linger, "linger", 0, "write a batch when it has waited this long")

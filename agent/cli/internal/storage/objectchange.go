@@ -35,7 +35,7 @@ func objectRemove(a *command.App) *cobra.Command {
 		Example:           "  framedb object rm corpus/crops/7.png\n  framedb object rm -r corpus/crops/",
 		ValidArgsFunction: completeObjects(a, -1, nil),
 		RunE: runOnObjects(a, allArguments, func(ctx context.Context, s *command.Session, args []string) error {
-			if err := cmp.Or(checkParallel(s, flags.parallel), checkReplicas(s, flags.replicas)); err != nil {
+			if err := cmp.Or(checkParallel(s, flags.parallel), parseReplicas(s, &flags.replicas)); err != nil {
 				return err
 			}
 			return removeObjects(ctx, s, args, flags)

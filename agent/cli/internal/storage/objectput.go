@@ -45,8 +45,8 @@ object becomes visible only when it is complete.
 In a directory, an object that already exists with the same bytes and metadata is
 skipped, so a repeated put sends only what differs. Symlinks to files are followed.
 Anything else that is not a file is left out, and the command then fails. The
-content type is guessed from the name unless it is given. With --replicas, nothing is
-skipped.`,
+content type is guessed from the name unless it is given. With --replicas 1 or more,
+nothing is skipped.`,
 		Example: "  framedb object put corpus/crops/7.png crop.png\n  framedb object put corpus/crops/ ./crops --ttl 24h\n" +
 			"  tar c data | framedb object put corpus/data.tar -",
 		ValidArgsFunction: completeObjects(a, 1, command.CompleteFiles),
@@ -87,7 +87,7 @@ func putObjects(ctx context.Context, s *command.Session, object, file string, o 
 	if err != nil {
 		return command.Usage(s.Cmd, err)
 	}
-	if err := cmp.Or(checkParallel(s, o.parallel), checkReplicas(s, o.replicas)); err != nil {
+	if err := cmp.Or(checkParallel(s, o.parallel), parseReplicas(s, &o.replicas)); err != nil {
 		return err
 	}
 	sources, err := sourcesOf(s, to, file)
@@ -114,7 +114,7 @@ func putObjects(ctx context.Context, s *command.Session, object, file string, o 
 	t := newTransfer(s, "writing", "written", len(sources), total)
 	t.noteStored(at.ID, stored)
 	put := func(ctx context.Context, src source) { t.end(putObject(ctx, s, at, src, o, stored, t)) }
-	if at.REST != nil && o.replicas == 0 { // a batch cannot wait for replicas
+	if at.REST != nil && o.replicas == 0 { // a batch waits for the default replicas
 		sources = putSmallFiles(ctx, s, at.ID, sources, o, stored, t)
 	}
 	if at.REST == nil && !s.Cmd.Flags().Changed("parallel") {
@@ -212,7 +212,7 @@ func putObject(ctx context.Context, s *command.Session, at command.ObjectStore, 
 		defer f.Close()
 		in = f
 		// The replicas may lack an object that the master lists.
-		if info, listed := stored[src.key]; listed && o.replicas == 0 && o.describes(info, src) {
+		if info, listed := stored[src.key]; listed && o.replicas <= 0 && o.describes(info, src) {
 			same, err := hasBytes(f, info, t)
 			if same {
 				t.count(src.size)

@@ -37,12 +37,16 @@ func checkParallel(s *command.Session, n int) error {
 }
 
 func addReplicasFlag(cmd *cobra.Command, n *int) {
-	cmd.Flags().IntVar(n, "replicas", 0, "in a cluster, wait until this many replicas have each change; the master does not count")
+	cmd.Flags().IntVar(n, "replicas", 0, "in a cluster, wait for at least this many replicas, or with 0 for none (default: half of the members)")
 }
 
-func checkReplicas(s *command.Session, n int) error {
-	if n < 0 || n >= wire.MaxReplicas {
-		return command.Usagef(s.Cmd, "--replicas %d: give 0 to %d", n, wire.MaxReplicas-1)
+// parseReplicas turns the value of --replicas into that of objects.PutOptions.
+func parseReplicas(s *command.Session, n *int) error {
+	if *n < 0 || *n >= wire.MaxReplicas {
+		return command.Usagef(s.Cmd, "--replicas %d: give 0 to %d", *n, wire.MaxReplicas-1)
+	}
+	if *n == 0 && s.Cmd.Flags().Changed("replicas") {
+		*n = objects.MasterOnly
 	}
 	return nil
 }

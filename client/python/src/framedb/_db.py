@@ -101,6 +101,7 @@ class FrameDB(BucketCalls, InstanceCalls, LinkCalls, CameraCalls):
         quality: int = 90,
         meta: Any = None,
         share: bool | None = None,
+        replicas: int | None = None,
     ) -> str:
         """Store a frame and return its key.
 
@@ -117,11 +118,13 @@ class FrameDB(BucketCalls, InstanceCalls, LinkCalls, CameraCalls):
         the frame at once. `share=True` copies all sizes, for readers by key too, and `share=False` none. Sharing
         needs Redis' password.
 
+        The call waits for replicas like `Objects.put`.
+
         Raises NotFoundError (the source is not mapped), InvalidArgumentError, UnavailableError,
         OutcomeUnknownError (it may be stored).
         """
         sizes, format = _encoder()(images, format, quality)
-        return self._data.put(source, sizes, Announcement(time, format, meta), share)
+        return self._data.put(source, sizes, Announcement(time, format, meta), share, replicas)
 
     def run(self, source: str, *, wait_for: str | Sequence[str] = ()) -> Run:
         """Return a run: a finite sequence of frames, of which the groups in `wait_for` lose none.
@@ -174,7 +177,7 @@ class FrameDB(BucketCalls, InstanceCalls, LinkCalls, CameraCalls):
         """
         frame, source, _ = split_key(key)
         body = {"decrements": [{"key": count_key(frame), "by": uses, "sizes": []}]}
-        target = replicated(path("frames", source, "decr"), replicas)
+        target = replicated(path("frames", source, "decr"), None if replicas == 0 else replicas)
         headers = {"Idempotency-Key": header_value("request_id", request_id)} if request_id else {}
 
         response = self._client.request("POST", target, json_body=body, headers=headers)

@@ -16,12 +16,13 @@ from typing import Any, TypeVar
 
 from .._encoding.formats import dimensions, expiry_of, needs_record, recorded_format
 from .._encoding.headers import probe
-from .._errors import Error, InvalidArgumentError, NotFoundError, PermissionDeniedError, UnavailableError
+from .._errors import Error, InvalidArgumentError, NotFoundError, PermissionDeniedError, UnavailableError, invalid
 from .._fork import register
 from .._transport.client import Client, path
 from .._transport.cluster import Cluster, NoRouteError
 from .._transport.http import Agent
 from .._transport.redis import Argument, Connection, FileCopy, RedisError
+from .._transport.replicas import ack_level, await_replicas
 from .._transport.tls import HAS_TLS, Dialer
 from .._values import Announcement
 from . import relay
@@ -230,18 +231,32 @@ class Data:
             return f"{source}{self._prefix}{number}"
 
     def put(
-        self, source: str, sizes: dict[str, bytes | memoryview], announcement: Announcement, share: bool | None = None
+        self,
+        source: str,
+        sizes: dict[str, bytes | memoryview],
+        announcement: Announcement,
+        share: bool | None = None,
+        replicas: int | None = None,
     ) -> str:
         """Store a frame on each node tag of its source, announce it to the groups there, and return its key."""
+        ack = ack_level(replicas)
         if self.is_direct:
             with contextlib.suppress(NoRouteError):
-                return self._put_directly(source, sizes, announcement, share)
-        return self._put_by_agent(source, sizes, announcement)
+                return self._put_directly(source, sizes, announcement, share, replicas)
+        return self._put_by_agent(source, sizes, announcement, ack)
 
     def _put_directly(
-        self, source: str, sizes: dict[str, bytes | memoryview], announcement: Announcement, share: bool | None
+        self,
+        source: str,
+        sizes: dict[str, bytes | memoryview],
+        announcement: Announcement,
+        share: bool | None,
+        replicas: int | None,
     ) -> str:
         routes = self.routes(source)
+        if replicas and any(route.local for route in routes):
+            raise invalid("replicas", f"the pixels of the local source {source!r} are not replicated: leave it out")
+
         frame = self.next_frame(source)
         mappings = {route.tag: route.metadata for route in routes}
         writes = plan(source, mappings, sizes, announcement.meta, self._client.settings.addr_flag)
@@ -254,7 +269,7 @@ class Data:
         for route in routes:
             if route.tag in writes:
                 wanted = {size: sizes[size] for size in writes[route.tag]}
-                write = partial(self._put, route, source, frame, wanted, announcement)
+                write = partial(self._put, route, source, frame, wanted, announcement, replicas)
                 self._share(route, source, frame, wanted, announcement.format, share, write)
         return frame
 
@@ -284,7 +299,7 @@ class Data:
         if agent and offer and sizes:
             self._sharer.share(agent, offer, {f"{frame}__{size}": data for size, data in sizes.items()}, write)
         else:
-            write(b"", {})
+            write(b"", {}, lambda mark: None)
 
     def _put(
         self,
@@ -293,10 +308,12 @@ class Data:
         frame: str,
         sizes: dict[str, bytes | memoryview],
         announcement: Announcement,
+        replicas: int | None,
         descriptor: bytes,
         copies: Mapping[str, FileCopy],
-    ) -> int:
-        """Store a frame on one node tag, and return its mark there: 0 if it has none.
+        on_stored: Callable[[int], None],
+    ) -> None:
+        """Store a frame on one node tag, give `on_stored` its mark there or 0, and wait for the replicas.
 
         A descriptor from the agent takes the place of the data. The frame's key is new, so it has no old data.
         """
@@ -341,15 +358,28 @@ class Data:
                     connection.pipeline([["FCALL", reloaded, 0, *announce]])
             return max(0, int(mark))
 
-        return route.cluster.run(write, repeatable=False)
+        def write_and_wait(connection: Connection) -> None:
+            on_stored(write(connection))
+            await_replicas(route.cluster, connection, sum(map(len, sizes.values())), replicas)
+
+        route.cluster.run(write_and_wait, repeatable=False)
 
     def store(self, source: str, values: Mapping[str, Argument]) -> None:
         """Store values by any keys where the source writes to on this node: all of them or none."""
+        if not values:
+            return
+
         command: list[Argument] = ["MSET"]
         for key, value in values.items():
             command += [key, value]
-        if values:
-            self.route(source).cluster.run(lambda c: c.execute(*command), repeatable=False)
+        size = sum(memoryview(v).nbytes for v in values.values() if isinstance(v, (bytes, bytearray, memoryview)))
+        cluster = self.route(source).cluster
+
+        def write_and_wait(connection: Connection) -> None:
+            connection.execute(*command)
+            await_replicas(cluster, connection, size)
+
+        cluster.run(write_and_wait, repeatable=False)
 
     def _size_commands(self, cluster: str, source: str, frame: str, sizes: Mapping[str, Any]) -> list[list[Argument]]:
         """Return the commands that record a frame's sizes. They precede the write, so a decrement finds all data."""
@@ -382,9 +412,11 @@ class Data:
                 self._client.request("GET", "/v1/groups", query={"cluster": cluster.name})
         return ""
 
-    def _put_by_agent(self, source: str, sizes: dict[str, bytes | memoryview], announcement: Announcement) -> str:
+    def _put_by_agent(
+        self, source: str, sizes: dict[str, bytes | memoryview], announcement: Announcement, ack: str
+    ) -> str:
         try:
-            return relay.ingest(self._client, source, sizes, announcement)
+            return relay.ingest(self._client, source, sizes, announcement, ack=ack)
         except InvalidArgumentError as e:
             if e.code != "malformed" or (
                 announcement.time is None and not announcement.format and not announcement.meta

@@ -14,7 +14,12 @@ _JOIN_BELOW = 512 << 10  # bytes; copying less is cheaper than another write
 
 
 def ingest(
-    client: Client, source: str, sizes: dict[str, bytes | memoryview], announcement: Announcement, run: str = ""
+    client: Client,
+    source: str,
+    sizes: dict[str, bytes | memoryview],
+    announcement: Announcement,
+    run: str = "",
+    ack: str = "",
 ) -> str:
     """Store a frame, and return the key that the agent gave it. `run` is the ID of a frame that must not be spooled."""
     parts = [{"size": size, "bytes": len(data)} for size, data in sizes.items()]
@@ -30,7 +35,7 @@ def ingest(
     head = len(head).to_bytes(4, "big") + total.to_bytes(4, "big") + head
     body = (head, *sizes.values()) if total >= _JOIN_BELOW else b"".join([head, *sizes.values()])
     headers = {"Content-Type": "application/x-framedb-frames", "Content-Length": str(len(head) + total)}
-    query = {"spool": "false" if run else ""}
+    query = {"spool": "false" if run else "", "ack": ack}
     response = client.request("POST", path("ingest", source), query=query, body=body, headers=headers, own_ids=True)
     for line in response.body.splitlines():
         result = json.loads(line)

@@ -42,9 +42,10 @@ _DESCRIPTOR_TIMEOUT = 1.0  # seconds for the descriptor, for which the agent may
 _RETRY_AFTER = 1.0
 _WANTED_TTL = 0.5  # seconds for which the wanted sizes are cached
 
-# A Write stores a frame in Redis and returns its mark, or 0. Its arguments are the descriptor to store instead of the
-# values, if there is one, and the values by key that are best sent from the outbox.
-Write: TypeAlias = Callable[[bytes, Mapping[str, FileCopy]], int]
+# A Write stores a frame in Redis. Its arguments are the descriptor to store instead of the values, if there is one, the
+# values by key that are best sent from the outbox, and a function that gets the frame's mark or 0. It calls that
+# function before it waits for replicas, so that consumers do not wait for them.
+Write: TypeAlias = Callable[[bytes, Mapping[str, FileCopy], Callable[[int], None]], None]
 
 
 class Offer(NamedTuple):
@@ -170,23 +171,32 @@ class Sharer:
         fits = len(values) <= MAX_KEYS and sum(memoryview(v).nbytes for v in values.values()) <= _MAX_OFFERED
         offered = self._with_outbox(agent, lambda outbox: outbox.offer(offer, values)) if fits else None
         if not offered:
-            write(b"", {})
+            write(b"", {}, lambda mark: None)
             return
-        (outbox, descriptor), mark = offered, None
+        outbox, descriptor = offered
         copies = {} if descriptor else outbox.copies(values)
-        reusable = not copies  # until it is certain that Redis is done with the file; see FileCopy
-        try:
-            mark, reusable = write(descriptor, copies), True
-        except Error as e:
-            reusable = reusable or not isinstance(e, OutcomeUnknownError)
-            raise
-        finally:
+        is_released = not copies  # until it is certain that Redis is done with the file; see FileCopy
+        is_committed = is_broken = False
+
+        def commit(mark: int | None) -> None:
+            nonlocal is_committed, is_broken
+            is_committed = True
             try:
                 outbox.commit(offer, mark)
             except OSError as e:
-                reusable = False
+                is_broken = True
                 self._pause(e)
-            if reusable:
+
+        try:
+            write(descriptor, copies, commit)
+            is_released = True
+        except Error as e:
+            is_released = is_released or not isinstance(e, OutcomeUnknownError)
+            raise
+        finally:
+            if not is_committed:
+                commit(None)
+            if is_released and not is_broken:
                 self._idle.append(outbox)
             else:
                 outbox.close()  # the exception's traceback would keep it open

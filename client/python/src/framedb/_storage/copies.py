@@ -20,7 +20,7 @@ def place(framedb_id: str, key: str) -> str:
     return f"{MEMBER_SUFFIX.sub('', framedb_id)}/{key}"
 
 
-def copy(client: Client, source: str, target: str, condition: Mapping[str, str], replicas: int) -> ObjectInfo:
+def copy(client: Client, source: str, target: str, condition: Mapping[str, str], replicas: int | None) -> ObjectInfo:
     """Copy `source`, which is an ID and an escaped key, to the object of the route `target`."""
     target = replicated(target, replicas)
     headers = {"X-Framedb-Copy-Source": source, "Content-Length": "0", **condition}

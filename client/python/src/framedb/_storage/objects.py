@@ -91,7 +91,7 @@ class Objects:
         ttl: float | None = None,
         meta: Mapping[str, Any] | None = None,
         progress: Progress | None = None,
-        replicas: int = 0,
+        replicas: int | None = None,
         if_absent: bool = False,
         if_match: str | None = None,
     ) -> ObjectInfo:
@@ -106,8 +106,8 @@ class Objects:
         `content_type` defaults to what the key or the path's name suggests if the content is a path, as in
         `framedb object put`, and else to "application/octet-stream".
 
-        On a cluster, the call waits until this many `replicas` have the object. After 3 s it raises UnavailableError
-        with the field "replicas", which means that the master has the object.
+        On a cluster, the call waits for half of the members as replicas. `replicas` asks for more, or with 0 for none.
+        UnavailableError with the field "replicas" means that the master has the object, and too few replicas do.
 
         With `if_absent`, it raises ConflictError if the key has an object. With `if_match`, it does so unless the key
         has an object with that checksum. If the answer to such a put is lost, it raises OutcomeUnknownError.
@@ -126,7 +126,7 @@ class Objects:
         return self._put(key, content, headers, progress, replicas)
 
     def _put(
-        self, key: str, content: Any, headers: dict[str, str], progress: Progress | None, replicas: int
+        self, key: str, content: Any, headers: dict[str, str], progress: Progress | None, replicas: int | None
     ) -> ObjectInfo:
         return Put(self._client, self._base, key, content, headers, progress, replicas, self._check_cancelled).run()
 
@@ -226,7 +226,7 @@ class Objects:
         content_type: str | None = ...,
         ttl: float | None = ...,
         meta: Mapping[str, Any] | None = ...,
-        replicas: int = ...,
+        replicas: int | None = ...,
         if_absent: bool = ...,
         if_match: str | None = ...,
     ) -> ObjectWriter: ...
@@ -260,7 +260,7 @@ class Objects:
 
         return ObjectWriter(key, self._upload(key, spool_limit=0, **options))
 
-    def _upload(self, key: str, replicas: int = 0, *, spool_limit: int, **options: Any) -> Upload:
+    def _upload(self, key: str, replicas: int | None = None, *, spool_limit: int, **options: Any) -> Upload:
         """Return a put whose bytes are still to come. It has sent nothing yet."""
         from .upload import StreamedPut, Upload
 
@@ -478,7 +478,7 @@ class Objects:
         new_key: str,
         *,
         into: str = "",
-        replicas: int = 0,
+        replicas: int | None = None,
         if_absent: bool = False,
         if_match: str | None = None,
     ) -> ObjectInfo:
@@ -499,7 +499,7 @@ class Objects:
         new_key: str,
         *,
         into: str = "",
-        replicas: int = 0,
+        replicas: int | None = None,
         if_absent: bool = False,
         if_match: str | None = None,
     ) -> ObjectInfo:
@@ -519,7 +519,7 @@ class Objects:
             delete=lambda checksum: self.delete(key, if_match=checksum),
         )
 
-    def delete(self, key: str, *, replicas: int = 0, if_match: str | None = None) -> None:
+    def delete(self, key: str, *, replicas: int | None = None, if_match: str | None = None) -> None:
         """Delete an object. `replicas` and `if_match` are those of `put`. Raises NotFoundError."""
         target, condition = replicated(self._object_path(key), replicas), condition_headers(False, if_match)
         confirmed(self._client.request("DELETE", target, headers=condition, once=bool(condition)), replicas)

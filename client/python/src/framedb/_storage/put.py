@@ -32,7 +32,7 @@ class Put:
         content: Any,
         headers: Mapping[str, str],
         progress: Progress | None,
-        replicas: int,
+        replicas: int | None,
         check_cancelled: Callable[[], None],
     ) -> None:
         if isinstance(content, (bytes, bytearray, memoryview)) or hasattr(content, "__array_interface__"):
@@ -63,7 +63,7 @@ class Put:
 
     def _send_locally(self, agent: Agent) -> ObjectInfo | None:
         content, size = self._content, self._size
-        if self._progress or self._replicas or size is None or not local_connection.can_put(content, size):
+        if self._progress or self._query or size is None or not local_connection.can_put(content, size):
             return None
 
         self._rewind()

@@ -129,7 +129,7 @@ class Upload:
 class StreamedPut:
     """One PUT with a chunked body, on a connection of its own."""
 
-    def __init__(self, client: Client, agent: Agent, replicas: int) -> None:
+    def __init__(self, client: Client, agent: Agent, replicas: int | None) -> None:
         self._client, self._agent, self._replicas = client, agent, replicas
         try:
             self._socket = agent.dial(client.settings.timeout)
@@ -138,7 +138,7 @@ class StreamedPut:
         self._response = patient_response(agent.is_alive)(self._socket, "PUT")
 
     @classmethod
-    def begin(cls, client: Client, target: str, headers: Mapping[str, str], replicas: int) -> StreamedPut:
+    def begin(cls, client: Client, target: str, headers: Mapping[str, str], replicas: int | None) -> StreamedPut:
         """Return a put that an agent has admitted. No byte is sent before that, so a busy agent can be asked again."""
 
         def attempt(agent: Agent) -> StreamedPut:
