@@ -23,7 +23,7 @@ func missingUnits(k *koanf.Koanf) (notes []string) {
 	for _, f := range fields() {
 		isSize := f.countsBytes() || strings.HasSuffix(f.key, "storage_size")
 		if warning := units.MissingUnit(k.String(f.key)); isSize && warning != "" {
-			notes = append(notes, f.key+": "+warning)
+			notes = append(notes, f.key+": "+warning+". It counts as bytes")
 		}
 	}
 	return notes

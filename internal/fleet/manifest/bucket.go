@@ -7,6 +7,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/text/units"
+	"github.com/framedb/framedb/internal/text/yamlfile"
 )
 
 // bucket is one bucket or a whole set. It has no identity, so that a file can create it again.
@@ -75,13 +76,13 @@ func (b *bucket) instance(id wire.FrameDBID, node wire.NodeName) storage {
 func bucketOf(p *wire.PersistentInstance) bucket {
 	spec, bodies := normalizeStorage(p.StorageSpec), p.Bodies
 	b := bucket{
-		Name: cmp.Or(bodies.Set, p.ID), NodeTag: spec.NodeTag, EachNode: bodies.Set != "", Store: bodies.Store, Size: bodies.Size,
+		Name: cmp.Or(bodies.Set, p.ID), NodeTag: spec.NodeTag, EachNode: bodies.Set != "", Store: bodies.Store, Size: yamlfile.WithUnit(bodies.Size),
 		External: spec.External, Backup: spec.Backup, Parameters: spec.Parameters, Kubernetes: spec.Kubernetes, Copies: spec.Copies,
 	}
 
 	defaults := normalizeStorage(wire.StorageSpec{})
 	if spec.StorageSize != defaults.StorageSize {
-		b.StorageSize = spec.StorageSize
+		b.StorageSize = yamlfile.WithUnit(spec.StorageSize)
 	}
 	if spec.Replicas != defaults.Replicas {
 		b.Replicas = spec.Replicas

@@ -7,6 +7,7 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/text/yamlfile"
 )
 
 // Deployment is the state that a manifest is compared with. Its lists are sorted by name.
@@ -122,6 +123,7 @@ func (d *Deployment) Export() (m *Manifest, notes []string) {
 			continue
 		}
 		entry := storage{ID: s.ID, StorageSpec: normalizeStorage(s.StorageSpec)}
+		entry.StorageSize = yamlfile.WithUnit(entry.StorageSize)
 		if password, known := d.passwords[s.ID]; !known || password != d.password {
 			entry.PasswordFile = "secrets/" + string(s.ID) + ".password"
 			note := "storage " + string(s.ID) + ": its password is not exported: write it into " + entry.PasswordFile

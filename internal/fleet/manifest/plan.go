@@ -131,9 +131,6 @@ func NewPlan(m *Manifest, d *Deployment, prune bool) (*Plan, error) {
 			p.noteSet(s.Bodies)
 		}
 	}
-	for _, warning := range m.document.Warnings {
-		p.Notes = append(p.Notes, "warning: "+warning)
-	}
 	p.planClusters()
 	p.planStorage()
 	p.planBuckets()

@@ -39,15 +39,17 @@ func TestStatusNamesTheDeadLetterList(t *testing.T) {
 	a.AwaitStatus(0)
 }
 
-func TestCommandsWarnOfSizesWithoutAUnit(t *testing.T) {
+func TestCommandsRefuseSmallSizesWithoutAUnit(t *testing.T) {
 	t.Parallel()
 	a := agenttest.Start(t, "FRAMEDB_MARIADBD=/nonexistent/mariadbd")
-	a.Framedb("bucket create b --size 500", 0, "warning: --size: 500 has no unit")
-	a.Framedb("ingestion set cam --target b --batch-bytes 4", 0, "warning: --batch-bytes: 4 has no unit")
+	a.Framedb("bucket create b --size 500", 2, "500 has no unit")
+	a.Framedb("bucket create b --size 500B", 0)
+	a.Framedb("export", 0, "size: 500B")
+	a.Framedb("ingestion set cam --target b --batch-bytes 4", 2, "4 has no unit")
 
 	file := filepath.Join(t.TempDir(), "framedb.yaml")
 	if err := os.WriteFile(file, []byte("buckets:\n- {name: other, size: 500}\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	a.Framedb("apply --dry-run -f "+file, 0, "warning: line 2: buckets.size: 500 has no unit")
+	a.Framedb("apply --dry-run -f "+file, 2, "line 2: buckets.size: 500 has no unit")
 }

@@ -31,14 +31,14 @@ func ParseSize(text string) (int64, error) {
 // smallestLikelySize is the number from which a size without a unit probably means bytes.
 const smallestLikelySize = 64 << 10
 
-// MissingUnit returns a warning if a size is a small number without a unit, and otherwise "".
-// Such a size is valid, but people who type 500 mean megabytes or gigabytes.
+// MissingUnit returns a sentence if a size is a small number without a unit, and otherwise "".
+// People who type 500 mean megabytes or gigabytes.
 func MissingUnit(text string) string {
 	n, err := strconv.ParseFloat(text, 64)
 	if err != nil || !(n > 0 && n < smallestLikelySize) { // also NaN
 		return ""
 	}
-	return fmt.Sprintf("%[1]g has no unit, so it means %[1]g bytes: write %[1]gMiB or %[1]gGiB if you meant more", n)
+	return fmt.Sprintf("%[1]g has no unit: write %[1]gGiB, %[1]gMiB, or %[1]gB for bytes", n)
 }
 
 // splitSize returns the number of a size, and its unit without the B.

@@ -28,8 +28,6 @@ type decoder struct {
 	fields fieldCache
 	budget int64 // bytes that may still be visited
 	depth  int
-
-	warnings []string
 }
 
 func errorAt(n *yaml.Node, path, format string, args ...any) error {
@@ -108,7 +106,9 @@ func (d *decoder) decode(n *yaml.Node, v reflect.Value, path string) error {
 	if n.Kind != yaml.ScalarNode {
 		return errorAt(n, path, "give a single value, not a list or keys")
 	}
-	d.warnOfMissingUnit(n, path)
+	if err := checkUnit(n, path); err != nil {
+		return err
+	}
 	return decodeScalar(n, v, path)
 }
 

@@ -21,17 +21,19 @@ func isByteSize(path string) bool {
 	return strings.HasSuffix(path, "max_memory") || strings.HasSuffix(path, "bytes")
 }
 
-// maxWarnings bounds Document.Warnings.
-const maxWarnings = 50
-
-// warnOfMissingUnit checks a scalar, if its field is a size. The fields size and storage_size are text.
-func (d *decoder) warnOfMissingUnit(n *yaml.Node, path string) {
-	isSize := isByteSize(path) || strings.HasSuffix(path, "size")
-	if !isSize || len(d.warnings) == maxWarnings {
-		return
+// checkUnit refuses a small number without a unit in the fields size and storage_size. Other sizes have
+// bytes in their names, or a lower limit.
+func checkUnit(n *yaml.Node, path string) error {
+	if refusal := units.MissingUnit(n.Value); refusal != "" && strings.HasSuffix(path, "size") {
+		return errorAt(n, path, "%s", refusal)
 	}
+	return nil
+}
 
-	if warning := units.MissingUnit(n.Value); warning != "" {
-		d.warnings = append(d.warnings, errorAt(n, path, "%s", warning).Error())
+// WithUnit spells a stored size so that Decode accepts it.
+func WithUnit(size string) string {
+	if units.MissingUnit(size) != "" {
+		return size + "B"
 	}
+	return size
 }

@@ -25,8 +25,6 @@ const MaxSize = 256 << 20
 // Document is a decoded file. It locates the fields that turn out to be invalid later.
 type Document struct {
 	root *yaml.Node
-	// Warnings name the values that are valid but probably not intended, with their lines.
-	Warnings []string
 }
 
 // Decode reads one YAML document or JSON object into the struct that v points to. Errors
@@ -41,7 +39,7 @@ func Decode(text []byte, v any) (Document, error) {
 	}
 	d := decoder{budget: min(1<<20+maxExpansion*int64(len(text)), 8*MaxSize)}
 	err = d.decode(root, reflect.ValueOf(v).Elem(), "")
-	return Document{root, d.warnings}, NameOddSpace(text, err)
+	return Document{root}, NameOddSpace(text, err)
 }
 
 func parse(text []byte) (root *yaml.Node, err error) {

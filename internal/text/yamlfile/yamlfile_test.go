@@ -161,15 +161,16 @@ func TestDecodeNamesAnOddSpace(t *testing.T) {
 	}
 }
 
-func TestDecodeWarnsOfSizesWithoutAUnit(t *testing.T) {
-	for text, want := range map[string]int{
-		"bytes: 500\nstorage_size: 1.5": 2,
-		"bytes: 500B\ncount: 500":       0,
-		"bytes: 65536\nstorage_size: 0": 0,
-		"metadata: {size: 5}":           0,
+func TestDecodeRefusesSmallSizesWithoutAUnit(t *testing.T) {
+	for text, wantRefusal := range map[string]bool{
+		"storage_size: 500":                true,
+		"storage_size: " + WithUnit("500"): false,
+		"storage_size: 65536":              false,
+		"bytes: 500\nstorage_size: 0":      false,
+		"metadata: {size: 5}":              false,
 	} {
-		if got, err := Decode([]byte(text), new(sample)); err != nil || len(got.Warnings) != want {
-			t.Errorf("%q: got %q and %v, want %d warnings", text, got.Warnings, err, want)
+		if _, err := Decode([]byte(text), new(sample)); (err != nil) != wantRefusal {
+			t.Errorf("%q: got %v, want a refusal: %v", text, err, wantRefusal)
 		}
 	}
 }

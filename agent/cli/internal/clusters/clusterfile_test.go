@@ -2,7 +2,6 @@ package clusters
 
 import (
 	"encoding/json"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -46,7 +45,7 @@ func TestClusterSettingsAreReadFromFile(t *testing.T) {
 
 func TestSettingsFileKeepsLiteralText(t *testing.T) {
 	t.Parallel()
-	u, err := parseSettings([]byte("backup: yes\nmax_memory: 1GiB\nsettings: {hz: 20, appendfsync: no, timeout: null}\nkubernetes: {labels: {rack: 010}}"), io.Discard)
+	u, err := parseSettings([]byte("backup: yes\nmax_memory: 1GiB\nsettings: {hz: 20, appendfsync: no, timeout: null}\nkubernetes: {labels: {rack: 010}}"))
 	got, _ := json.Marshal(u)
 	const want = `{"backup":true,"max_memory":1073741824,"settings":{"appendfsync":"no","hz":"20","timeout":null},"kubernetes":{"labels":{"rack":"010"}}}`
 	if err != nil || string(got) != want {
@@ -56,7 +55,7 @@ func TestSettingsFileKeepsLiteralText(t *testing.T) {
 
 func TestSettingsFileAcceptsJSONEscapes(t *testing.T) {
 	t.Parallel()
-	u, err := parseSettings([]byte(`{"max_memory": 8589934592, "metadata": {"a\/b": "\ud83c\udfa8"}}`), io.Discard)
+	u, err := parseSettings([]byte(`{"max_memory": 8589934592, "metadata": {"a\/b": "\ud83c\udfa8"}}`))
 	if err != nil || *u.MaxMemory != 8<<30 || string(u.Metadata) != `{"a/b":"🎨"}` {
 		t.Errorf("got %+v, %v", u, err)
 	}
@@ -65,18 +64,10 @@ func TestSettingsFileAcceptsJSONEscapes(t *testing.T) {
 func FuzzParseSettings(f *testing.F) {
 	f.Add([]byte("backup: true\nkubernetes: {tolerations: [{key: a}]}"))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		if u, err := parseSettings(text, io.Discard); err == nil {
+		if u, err := parseSettings(text); err == nil {
 			if _, err := json.Marshal(u); err != nil {
 				t.Errorf("accepted settings cannot be sent: %v", err)
 			}
 		}
 	})
-}
-
-func TestSettingsFileWarnsOfASizeWithoutAUnit(t *testing.T) {
-	var got strings.Builder
-	u, err := parseSettings([]byte("max_memory: 4096"), &got)
-	if err != nil || *u.MaxMemory != 4096 || !strings.Contains(got.String(), "line 1: max_memory: 4096 has no unit") {
-		t.Errorf("got %v and %q, want 4096 bytes with a warning", err, &got)
-	}
 }

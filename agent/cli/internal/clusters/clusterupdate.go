@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"reflect"
 	"strings"
 	"time"
@@ -142,7 +141,7 @@ func (o *updateOptions) update(cmd *cobra.Command) (wire.UpdateCluster, error) {
 		return u, command.Usagef(cmd, "--metadata is not a JSON object")
 	}
 	if o.file != "" {
-		if u, err = readSettingsFile(cmd, o.file, u); err != nil {
+		if u, err = readSettingsFile(o.file, u); err != nil {
 			return u, command.Usagef(cmd, "--file %s: %v", o.file, err)
 		}
 	}
@@ -161,12 +160,12 @@ func settingsLine(s wire.RedisSettings) string {
 }
 
 // readSettingsFile returns the cluster settings in a file, overridden by flags.
-func readSettingsFile(cmd *cobra.Command, path string, flags wire.UpdateCluster) (u wire.UpdateCluster, err error) {
+func readSettingsFile(path string, flags wire.UpdateCluster) (u wire.UpdateCluster, err error) {
 	text, err := textfile.Read(path)
 	if err != nil {
 		return u, err
 	}
-	if u, err = parseSettings(text, cmd.ErrOrStderr()); err != nil {
+	if u, err = parseSettings(text); err != nil {
 		return u, err
 	}
 	overrides, err := json.Marshal(flags) // omits the fields that are not set
@@ -177,11 +176,8 @@ func readSettingsFile(cmd *cobra.Command, path string, flags wire.UpdateCluster)
 }
 
 // parseSettings reads YAML or JSON, and refuses unknown fields.
-func parseSettings(text []byte, warnings io.Writer) (u wire.UpdateCluster, err error) {
-	document, err := yamlfile.Decode(text, &u)
-	for _, warning := range document.Warnings {
-		fmt.Fprintln(warnings, "warning:", warning)
-	}
+func parseSettings(text []byte) (u wire.UpdateCluster, err error) {
+	_, err = yamlfile.Decode(text, &u)
 	return u, err
 }
 

@@ -1,7 +1,7 @@
 package command
 
 import (
-	"fmt"
+	"errors"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -9,29 +9,23 @@ import (
 	"github.com/framedb/framedb/internal/text/units"
 )
 
-// sizeFlag warns of a size whose unit was probably forgotten.
+// sizeFlag refuses a size whose unit was probably forgotten.
 type sizeFlag struct {
 	pflag.Value
-	name string
-	cmd  *cobra.Command
 }
 
 func (f sizeFlag) Set(text string) error {
-	if err := f.Value.Set(text); err != nil {
-		return err
+	if refusal := units.MissingUnit(text); refusal != "" {
+		return errors.New(refusal)
 	}
-
-	if warning := units.MissingUnit(text); warning != "" {
-		fmt.Fprintf(f.cmd.ErrOrStderr(), "warning: --%s: %s\n", f.name, warning)
-	}
-	return nil
+	return f.Value.Set(text)
 }
 
 // watchSizes makes each flag of cmd and its subcommands that counts bytes a sizeFlag.
 func watchSizes(cmd *cobra.Command) {
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		if f.Value.Type() == "bytes" || f.Annotations[sizeAnnotation] != nil {
-			f.Value = sizeFlag{f.Value, f.Name, cmd}
+			f.Value = sizeFlag{f.Value}
 		}
 	})
 
