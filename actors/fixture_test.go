@@ -147,7 +147,7 @@ func eventually(t *testing.T, check func() error) {
 
 // spec returns a spec in which only forced failovers are quick: Sentinel waits a minute.
 func spec(replicas int) wire.ClusterSpec {
-	s := wire.ClusterSpec{NodeTag: tag, Replicas: replicas, Quorum: replicas/2 + 1}
+	s := wire.ClusterSpec{NodeTag: tag, Replicas: replicas, Quorum: replicas/2 + 1, RecreateEmpty: true}
 	s.ApplyDefaults()
 	return s
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// GiveUpNode prepares the removal of a node that is gone for good. A pinned cluster waits for its node
-// indefinitely, and so does one whose Redis still answers. If the node has either, GiveUpNode assigns all its
+// GiveUpNode prepares the removal of a node that is gone for good. Most clusters on one node wait for it
+// indefinitely, and so does any whose Redis still answers. If the node has either, GiveUpNode assigns all its
 // clusters to other nodes. They remove the clusters that name the node, and recreate the
 // others empty. Otherwise it does nothing.
 //
@@ -86,7 +86,7 @@ func (a *Actors) ownerChanged(ctx context.Context, cmd state.AssignOwner) bool {
 // planGiveUp returns new owners for all clusters of a node, or none.
 func planGiveUp(in owners, name wire.NodeName) ([]state.AssignOwner, error) {
 	onNode := func(i item) bool { return cmp.Or(i.owner, i.node) == name }
-	waits := func(i item) bool { return onNode(i) && i.Cluster != "" && (i.binding == pinned || in.stillServes(&i)) }
+	waits := func(i item) bool { return onNode(i) && i.Cluster != "" && (i.waits || in.stillServes(&i)) }
 	if !slices.ContainsFunc(in.items, waits) {
 		return nil, nil
 	}

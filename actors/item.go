@@ -13,7 +13,7 @@ const (
 	// unbound items can be managed from any node.
 	unbound binding = iota
 	// bound items hold frames in the memory of the owner's node. A new owner recreates them
-	// empty.
+	// empty, so most of them wait for their node; see item.waits.
 	bound
 	// pinned items have data on the owner's disk, or name their node. They get a new owner
 	// only when they or their node are removed.
@@ -33,6 +33,8 @@ type item struct {
 	generation  uint64
 	binding     binding
 	acrossNodes bool // a cluster across nodes
+	// waits says that the item gets a new owner only when it or its node is removed.
+	waits bool
 	// isAtHome says that no former owner of a bucket still acts. The bucket has been ready on its node since its
 	// last adoption, or the former owner has stopped its database for a move.
 	isAtHome bool
@@ -43,6 +45,8 @@ type bindings struct {
 	clusters, storage bool
 	// podDatabases is true on Kubernetes, where the databases of some buckets are node-bound.
 	podDatabases bool
+	// ephemeral reports whether a node is ephemeral. Only all sets it, for those who plan owners.
+	ephemeral func(wire.NodeName) bool
 }
 
 func (b bindings) cluster(c *wire.Cluster) item {
@@ -57,6 +61,9 @@ func (b bindings) cluster(c *wire.Cluster) item {
 	default:
 		i.binding = bound
 	}
+
+	isEphemeral := b.ephemeral != nil && b.ephemeral(c.Status.Owner)
+	i.waits = i.binding != unbound && !placement.MayBeEmptied(c, isEphemeral)
 	return i
 }
 
@@ -71,7 +78,7 @@ func (b bindings) persistent(p *wire.PersistentInstance) item {
 		i.isAtHome = i.owner == i.node && (p.Status.Adoption == "" || isHandedOver) && !i.removing()
 	}
 	if i.node != "" || p.InAgentPod() || (b.storage && p.External == nil && !p.HasCopies()) {
-		i.binding = pinned
+		i.binding, i.waits = pinned, true
 	}
 	return i
 }
@@ -87,7 +94,13 @@ func (b bindings) leavesLeftovers(i state.Item) bool {
 
 // all returns the clusters and then the persistent instances of a view, each sorted by
 // name.
-func (b bindings) all(v *state.View) []item { return b.items(v.Clusters(), v.PersistentInstances()) }
+func (b bindings) all(v *state.View) []item {
+	b.ephemeral = func(name wire.NodeName) bool {
+		node, registered := v.Node(name)
+		return registered && node.Ephemeral
+	}
+	return b.items(v.Clusters(), v.PersistentInstances())
+}
 
 func (b bindings) items(clusters []*wire.Cluster, storage []*wire.PersistentInstance) []item {
 	items := make([]item, 0, len(clusters)+len(storage))

@@ -51,8 +51,8 @@ func (p *ownersPlan) isAssigned(i state.Item) bool {
 
 // planOwners is the pure function that assigns owners. An item without an owner gets one
 // immediately. A live owner keeps its items: nothing moves for balance or because a former
-// owner has returned. A draining owner hands over its free items. Pinned items move only
-// for removal.
+// owner has returned. A draining owner hands over its free items. Items that wait for their
+// node move only for removal.
 func planOwners(in owners) ownersPlan {
 	p := newOwnersPlanner(in)
 	for n := range in.items {
@@ -88,10 +88,10 @@ func (p *ownersPlanner) decide(i *item) {
 			p.place(i)
 		}
 	case i.owner == "" || p.overdue(i):
-		if i.owner != "" && i.binding == pinned && !i.removing() {
-			p.leave(i, p.waitsFor(i, reason))
-		} else if p.stillServes(i) {
+		if p.stillServes(i) {
 			p.leave(i, fmt.Sprintf("the agent of node %s is missing, but the cluster's Redis answers and keeps its data: start that agent", i.owner)+p.giveUpAdvice(i))
+		} else if i.owner != "" && i.waits && !i.removing() {
+			p.leave(i, p.waitsFor(i, reason))
 		} else if !p.place(i) {
 			p.leave(i, p.whyNoneEligible(i, reason))
 		}
@@ -179,7 +179,7 @@ func (p *ownersPlanner) eligible(fits func(*wire.Node) bool) []*wire.Node {
 	return all
 }
 
-// waitsFor explains why a pinned item stays with its owner.
+// waitsFor explains why an item stays with its owner.
 func (p *ownersPlanner) waitsFor(i *item, cause string) string {
 	if i.node != "" && i.Cluster != "" {
 		return p.waitsForNode(i)
@@ -191,6 +191,8 @@ func (p *ownersPlanner) waitsFor(i *item, cause string) string {
 	}
 	if i.Cluster != "" && !p.alive[i.owner] {
 		reason += p.giveUpAdvice(i)
+	} else if i.binding == bound {
+		reason += fmt.Sprintf(": give it the tag again, or give up the data with `framedb cluster update %s --recreate-empty`", i.Cluster)
 	}
 	return reason
 }

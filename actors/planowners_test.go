@@ -23,6 +23,7 @@ func ownersOf(items, nodes string) owners {
 		name, owner, _ := strings.Cut(word, "@")
 		disk, persistent := strings.CutPrefix(name, "/")
 		c := cluster(wire.ClusterName(name), wire.PhaseReady, wire.NodeName(owner))
+		c.RecreateEmpty = true
 		i := bindings{clusters: true}.cluster(c)
 		if persistent {
 			row := &wire.PersistentInstance{ID: wire.FrameDBID(strings.Trim(disk, "/")), Status: wire.StorageStatus{Phase: wire.PhaseReady, Owner: c.Status.Owner}}
@@ -75,13 +76,14 @@ func TestPlanOwners(t *testing.T) {
 	const past = time.Minute
 	unbound := func(in owners) owners {
 		for n := range in.items {
-			in.items[n].binding = unbound
+			in.items[n].binding, in.items[n].waits = unbound, false
 		}
 		return in
 	}
 	onN2 := func(in owners) owners {
 		in.items[0].node = "n2"
 		in.items[0].binding = bindings{}.cluster(&wire.Cluster{ClusterSpec: wire.ClusterSpec{Node: "n2"}}).binding
+		in.items[0].waits = true
 		return in.unfitFor(past)
 	}
 	withReason := func(in owners, reason string) owners {
@@ -139,6 +141,34 @@ func TestPlanOwners(t *testing.T) {
 	} {
 		if got := planOwners(c.in).text(); got != c.want {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+func TestClusterOnOneNodeWaitsForIt(t *testing.T) {
+	t.Parallel()
+	const waits = "x: its data is on node n1, which is gone; if it will not return, `framedb node remove n1` recreates the cluster empty"
+	for _, c := range []struct {
+		name, nodes string
+		isEphemeral bool
+		change      func(*wire.Cluster)
+		want        string
+	}{
+		{"by default", "-n1:a n2:a", false, func(*wire.Cluster) {}, waits},
+		{"as a cache", "-n1:a n2:a", false, func(c *wire.Cluster) { c.RecreateEmpty = true }, "x>n2@0"},
+		{"on an ephemeral node", "-n1:a n2:a", true, func(*wire.Cluster) {}, "x>n2@0"},
+		{"with backup", "-n1:a n2:a", true, func(c *wire.Cluster) { c.Backup, c.RecreateEmpty = true, true }, waits},
+		{"before its first master", "-n1:a n2:a", false, func(c *wire.Cluster) { c.Status.Phase = wire.PhaseCreating }, "x>n2@0"},
+		{"without its tag", "n1:b n2:a", false, func(*wire.Cluster) {}, "x: its data is on node n1, which does not carry a any more: " +
+			"give it the tag again, or give up the data with `framedb cluster update x --recreate-empty`"},
+	} {
+		row := cluster("x", wire.PhaseReady, "n1")
+		c.change(row)
+		in := ownersOf("", c.nodes)
+		in.items = []item{bindings{clusters: true, ephemeral: func(wire.NodeName) bool { return c.isEphemeral }}.cluster(row)}
+
+		if got := planOwners(in.unfitFor(time.Minute)).text(); got != c.want {
+			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}
 	}
 }
@@ -232,7 +262,7 @@ func (w *world) runPlanner(t *rapid.T) {
 					t.Fatalf("%v is taken from %q, which works on it", cmd.Item, old.Name)
 				}
 			}
-			if i.binding == pinned && i.owner != "" && !i.removing() {
+			if i.waits && i.owner != "" && !i.removing() {
 				t.Fatalf("%v is taken from %q, where its data is", cmd.Item, i.owner)
 			}
 			if err := w.do(t, cmd); err != nil {

@@ -23,20 +23,27 @@ func (c *Client) Cluster(ctx context.Context, name wire.ClusterName) (wire.Clust
 }
 
 // CreateCluster creates a cluster and waits up to wait (0 to 10 minutes) for all members
-// to be ready. If that takes longer, it returns the cluster in PhaseCreating without an
-// error, and creation continues.
+// to be ready. With 0, it returns the cluster in PhaseCreating.
 //
-// Errors: ErrAlreadyExists, ErrNoLiveNode (no live node carries the tag),
+// Errors: ErrTimeout (the creation continues), ErrAlreadyExists, ErrNoLiveNode (no live node carries the tag),
 // ErrInvalidArgument with the field named, ErrOutcomeUnknown.
 func (c *Client) CreateCluster(ctx context.Context, spec wire.CreateCluster, wait time.Duration) (wire.Cluster, error) {
-	r := newRequest(http.MethodPost, clustersPath).json(spec).waiting(wait)
+	body := struct {
+		wire.CreateCluster
+		AcrossNodes *bool `json:"across_nodes,omitempty"`
+	}{CreateCluster: spec}
+	if spec.AcrossNodes || spec.NotAcrossNodes {
+		body.AcrossNodes = &spec.AcrossNodes
+	}
+
+	r := newRequest(http.MethodPost, clustersPath).json(body).waiting(wait)
 	return doJSON[wire.Cluster](ctx, c, r)
 }
 
 // UpdateCluster applies the fields that are set in update and waits like
 // [Client.CreateCluster]. An update that changes nothing succeeds.
 //
-// Errors: ErrNotFound, ErrConflict (it is being removed), ErrInvalidArgument
+// Errors: ErrTimeout, ErrNotFound, ErrConflict (it is being removed), ErrInvalidArgument
 // with the field named, ErrOutcomeUnknown.
 func (c *Client) UpdateCluster(ctx context.Context, name wire.ClusterName, update wire.UpdateCluster, wait time.Duration) (wire.Cluster, error) {
 	r := newRequest(http.MethodPatch, clustersPath).at(name).json(update).waiting(wait)

@@ -75,7 +75,7 @@ func (c *Client) DrainNode(ctx context.Context, name wire.NodeName, draining boo
 }
 
 // RemoveNode unregisters an agent that is permanently gone and returns its node. With the
-// process driver, other nodes then recreate its clusters with backup, empty. A cluster whose
+// process driver, other nodes then recreate its clusters, empty. A cluster whose
 // Node it is gets removed, as by RemoveCluster.
 //
 // Errors: ErrNotFound, ErrConflict (the agent is alive, or owns something that cannot move),

@@ -7,7 +7,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Host is a node-bound Driver that can also run one member of a cluster whose other members
+// Host is a node-bound Driver that can also run members of a cluster whose other members
 // are on other nodes. It decides nothing: the cluster's owner sends it orders.
 type Host interface {
 	// Parts returns the members of such clusters that are on this node.
@@ -28,7 +28,7 @@ type Host interface {
 	Keeper
 }
 
-// Part identifies the member that a node runs for a cluster across nodes.
+// Part identifies a member that a node runs for a cluster across nodes.
 type Part struct {
 	Cluster wire.ClusterName `json:"cluster"`
 	// Created is the cluster's CreateIndex, which distinguishes clusters that reuse a name.
@@ -59,6 +59,11 @@ type Order struct {
 	// Spec makes the host create or repair the member's files, and ask its Redis for its role.
 	// All other steps require it.
 	Spec *wire.ClusterSpec
+	// Neighbors are the ordinals of the other members that are placed on this node. The host takes
+	// any further member for an earlier one.
+	Neighbors []int
+	// Retire ends the member and deletes its files, and leaves its neighbors. No other step follows.
+	Retire bool
 
 	StopSentinel, StopRedis bool
 	// Sentinel starts a stopped Sentinel with this master, unless its saved state is newer. It

@@ -24,7 +24,6 @@ func TestStorageSaysThatTheProcessDriverKeepsOneCopy(t *testing.T) {
 			}
 		}
 
-		expect(a.post("/framedb/persistent-instances", `{"framedb_id":"orders","node_selector":"node-1","replication":3}`).want(t, 200), hasOneCopy)
 		expect(a.post("/v1/storage", `{"framedb_id":"invoices","node_tag":"node-1","replicas":{"tikv":2}}`).want(t, 201), hasOneCopy)
 		expect(a.do("PATCH", "/v1/storage/invoices", `{"replicas":{"tikv":3}}`).want(t, 200), hasOneCopy)
 		expect(a.post("/v1/storage", `{"framedb_id":"drafts","node_tag":"node-1"}`).want(t, 201), false)

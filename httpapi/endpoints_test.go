@@ -79,11 +79,11 @@ func endpoints() []endpoint {
 		post("/nodes/getFramedbNodes", `{"nodeTag":"node-1"}`, 200, "nodeTag"),
 
 		{method: "GET", route: "/framedb/persistent-instances", path: "/framedb/persistent-instances", status: 200},
-		post("/framedb/persistent-instances", `{"framedb_id":"new","node_selector":"node-1","storage_size":"20Gi","replication":{"pd":1,"tikv":3,"tidb":2},"db_params":{"tikv":{"a":1}},"password":"x"}`, 200,
+		post("/framedb/persistent-instances", `{"framedb_id":"new","node_selector":"node-1","storage_size":"20Gi","replication":{"pd":1,"tikv":1,"tidb":2},"db_params":{"tikv":{"a":1}},"password":"x"}`, 200,
 			"framedb_id", "node_selector"),
 		{method: "GET", route: "/framedb/persistent-instances/:framedb_id", path: "/framedb/persistent-instances/disk-1", status: 200},
 		{method: "DELETE", route: "/framedb/persistent-instances/:framedb_id", path: "/framedb/persistent-instances/disk-1", status: 200},
-		{"POST", "/framedb/persistent-instances/:framedb_id/update", "/framedb/persistent-instances/disk-1/update", `{"storageSize":"20Gi","replication":3,"parameters":{"max_connections":7}}`, nil, 200},
+		{"POST", "/framedb/persistent-instances/:framedb_id/update", "/framedb/persistent-instances/disk-1/update", `{"storageSize":"20Gi","replication":1,"parameters":{"max_connections":7}}`, nil, 200},
 		{method: "GET", route: "/framedb/instances", path: "/framedb/instances", status: 200},
 		post("/framedb/instances", `{"framedb_id":"new","node_id":"n1","metadata":{"a":1},"redis_config":{"maxmemory":"2gb","maxmemory-policy":"allkeys-lru","hz":20,"dynamic-hz":false}}`, 200, "framedb_id", "node_id"),
 		{method: "GET", route: "/framedb/instances/:framedb_id", path: "/framedb/instances/alpha", status: 200},

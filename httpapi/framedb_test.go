@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -110,22 +109,17 @@ func TestFrameDBInstancesIncludeAllClusters(t *testing.T) {
 }
 
 func storageOf(id, tag, size, replication, params string) string {
-	notes := ""
-	if strings.Contains(replication, `"tikv":3`) {
-		notes = fmt.Sprintf(`,"notes":["persistent instance %s asks for 3 TiKV servers, but outside Kubernetes it is one server with one copy of its data. %s"]`,
-			id, findings.ThreeCopies)
-	}
 	return fmt.Sprintf(`{"framedb_id":"%s","node_id":"n1","node_tag":"%s","node_selector":{"framedb":"%[2]s"},"storage_size":"%s","replication":%s,"db_params":%s,
-		"url":"mysql://127.0.0.1:4000","status":"ready","engine":"mariadb","version":"10.11"%s}`, id, tag, size, replication, params, notes)
+		"url":"mysql://127.0.0.1:4000","status":"ready","engine":"mariadb","version":"10.11"}`, id, tag, size, replication, params)
 }
 
 func TestCompatRoutesManagePersistentInstances(t *testing.T) {
 	a := newAPI(t)
 	withPort := func(result string) string { return `{"success":true,"port":4000,"result":` + result + `}` }
-	created := a.post("/framedb/persistent-instances", `{"framedb_id":"disk","node_selector":{"framedb":"node-1"},"storage_size":"20Gi","replication":3,"db_params":{"max_connections":7},"unknown":{}}`)
-	sameJSON(t, created.want(t, 200).body, warned(withPort(storageOf("disk", "node-1", "20Gi", `{"pd":1,"tikv":3,"tidb":1}`, `{"tidb":{"max_connections":7}}`))))
+	created := a.post("/framedb/persistent-instances", `{"framedb_id":"disk","node_selector":{"framedb":"node-1"},"storage_size":"20Gi","replication":1,"db_params":{"max_connections":7},"unknown":{}}`)
+	sameJSON(t, created.want(t, 200).body, warned(withPort(storageOf("disk", "node-1", "20Gi", `{"pd":1,"tikv":1,"tidb":1}`, `{"tidb":{"max_connections":7}}`))))
 	changed := a.post("/framedb/persistent-instances/disk/update", `{"storageSize":"30Gi","replication":{"tidb":2},"parameters":{"tikv":{"a":1}}}`)
-	want := storageOf("disk", "node-1", "30Gi", `{"pd":1,"tikv":3,"tidb":2}`, `{"tikv":{"a":1},"tidb":{"max_connections":7}}`)
+	want := storageOf("disk", "node-1", "30Gi", `{"pd":1,"tikv":1,"tidb":2}`, `{"tikv":{"a":1},"tidb":{"max_connections":7}}`)
 	sameJSON(t, changed.want(t, 200).body, withPort(want))
 	sameJSON(t, a.get("/framedb/persistent-instances/disk").want(t, 200).body, withPort(want))
 	sameJSON(t, a.get("/framedb/persistent-instances").want(t, 200).body, listed(`[`+want+`]`))

@@ -70,6 +70,7 @@ paths:
                 nodeTag: {$ref: '#/components/schemas/NodeTag'}
                 replicas: {$ref: '#/components/schemas/Replicas'}
                 enableMetrics: {type: boolean}
+                backup: {type: boolean, description: append-only file}
                 quorum: {$ref: '#/components/schemas/Quorum'}
             example: {clusterName: cluster-alpha, nodeTag: node-1, replicas: 3, enableMetrics: true, quorum: 2}
       responses: {'200': {$ref: '#/components/responses/SeedCluster'}, default: {$ref: '#/components/responses/Failure'}}
@@ -151,6 +152,7 @@ paths:
                 nodeTag: {$ref: '#/components/schemas/NodeTag'}
                 replicas: {$ref: '#/components/schemas/Replicas'}
                 enableMetrics: {type: boolean}
+                backup: {type: boolean, description: append-only file}
                 quorum: {$ref: '#/components/schemas/Quorum'}
       responses:
         '200':
@@ -2790,7 +2792,7 @@ paths:
       operationId: removeNode
       tags: [nodes]
       summary: Remove a permanently lost agent
-      description: With the process driver, this gives up the data of its clusters with backup. Other nodes recreate them empty.
+      description: With the process driver, this gives up the data of the clusters that wait for it. Other nodes recreate them empty.
       parameters: *keyed
       responses:
         '200': {description: the removed node, content: {application/json: {schema: {$ref: '#/components/schemas/Node'}}}}
@@ -3221,7 +3223,7 @@ components:
     token: {type: http, scheme: bearer, description: 'an API token; root and the user of the agent need none on its unix socket'}
     basic: {type: http, scheme: basic, description: 'an API token as the password, with any user name'}
   parameters:
-    wait: {name: wait, in: query, description: 'how long to wait until it is done, such as 90s, or in seconds; at most 10m', schema: {type: string, default: 120s}}
+    wait: {name: wait, in: query, description: 'how long to wait until it is done, such as 90s, or in seconds; at most 10m. A cluster that is not ready by then gives 504, except with 0', schema: {type: string, default: 120s}}
     key: {name: Idempotency-Key, in: header, description: makes it safe to repeat the request for ten minutes, schema: {type: string, maxLength: 128}}
     index: {name: index, in: query, description: block until something changes after this index; 0 does not block, schema: {type: integer, minimum: 0, default: 0}}
     blockingWait: {name: wait, in: query, description: maximum time to block if index is given; at most 10m, schema: {type: string, default: 5m}}
@@ -3876,7 +3878,8 @@ components:
             enable_metrics: {type: boolean}
             tls: {type: boolean, description: 'Redis and Sentinel accept only TLS on their TCP ports'}
             backup: {type: boolean, description: append-only file}
-            across_nodes: {type: boolean, description: 'each member runs on a different node of the tag; needs 3 replicas and 3 nodes, and is chosen at creation'}
+            across_nodes: {type: boolean, description: 'each member runs on a different node of the tag; needs 3 replicas and 3 nodes, and is chosen at creation. With the process driver, it is the default for 3 or more members with a lower quorum, if the tag has a permanent node for each'}
+            recreate_empty: {type: boolean, description: 'with the process driver and without backup, another node recreates the cluster empty while its only node is down'}
             max_memory: {type: integer, minimum: 0, description: "memory limit of each member in bytes, at least 1048576; 0 sets no explicit limit"}
             max_memory_default: {type: boolean, description: 'max_memory was chosen by FrameDB, as none was given'}
             max_memory_policy: {enum: ['', noeviction, allkeys-lru, allkeys-lfu, allkeys-random, volatile-lru, volatile-lfu, volatile-random, volatile-ttl]}

@@ -28,14 +28,14 @@ func (s *Server) routes() []web.Route {
 // except getNodes and the later routes under /framedb.
 func (s *Server) compatRoutes() []web.Route {
 	routes := []web.Route{
-		web.Admin.Post("/cluster/createCluster", web.Lenient(s.compat.CreateCluster, compat.SpecFields("clusterName")...)),
+		web.Admin.Post("/cluster/createCluster", web.LenientExcept(compat.CreateClusterFields(), s.compat.CreateCluster, compat.SpecFields("clusterName")...)),
 		web.Admin.Post("/cluster/removeCluster", web.Lenient(s.compat.RemoveCluster, "clusterName")),
 		web.Reader.Post("/cluster/getClusterInfo", web.Lenient(s.compat.ClusterInfo, "clusterName")),
 		web.Admin.Post("/cluster/synchronize", web.Lenient(s.compat.Synchronize, "synchronize")),
 		web.Admin.Post("/cluster/synchronizeCluster", web.Lenient(s.compat.SynchronizeCluster, "clusterName")),
-		web.Admin.Post("/cluster/createClusters", web.Lenient(s.compat.CreateClusters, compat.SpecFields("clusterPrefix", "startIndex", "nClusters")...)),
+		web.Admin.Post("/cluster/createClusters", web.LenientExcept(compat.CreateClusterFields(), s.compat.CreateClusters, compat.SpecFields("clusterPrefix", "startIndex", "nClusters")...)),
 		web.Admin.Post("/cluster/removeClusters", web.Lenient(s.compat.RemoveClusters, "clusterList")),
-		web.Admin.Post("/replication/createReplication", web.Lenient(s.compat.CreateReplication, "clusterId", "replicas")),
+		web.Admin.Post("/replication/createReplication", web.LenientExcept(compat.UpdateClusterFields(), s.compat.CreateReplication, "clusterId", "replicas")),
 
 		web.Reader.Post("/discovery/getMaster", web.Lenient(s.compat.GetMaster, "framedb_id")),
 		web.Reader.Post("/discovery/getSlaves", web.Lenient(s.compat.GetSlaves, "framedb_id")),
@@ -43,17 +43,17 @@ func (s *Server) compatRoutes() []web.Route {
 		web.Reader.Post("/discovery/getClusterMaster", web.Lenient(s.compat.ClusterMaster, "clusterName")),
 
 		web.Reader.Post("/routing/getMapping", web.Lenient(s.compat.GetMapping, "sourceId")),
-		web.Admin.Post("/routing/createMapping", web.Lenient(s.compat.CreateMapping, "sourceId", "nodeTag")),
+		web.Admin.Post("/routing/createMapping", web.LenientExcept(compat.MappingFields(), s.compat.CreateMapping, "sourceId", "nodeTag")),
 		web.Admin.Post("/routing/removeMapping", web.Lenient(s.compat.RemoveMapping, "sourceId", "nodeTag")),
 		web.Admin.Post("/routing/updateMapping", web.Lenient(s.compat.UpdateMapping, "sourceId", "nodeTag")),
 		web.Reader.Post("/routing/getSourcesByInstance", web.Lenient(s.compat.SourcesByInstance, "framedb")),
 		web.Reader.Post("/routing/getSourcesByNode", web.Lenient(s.compat.SourcesByNode, "nodeTag")),
 		web.Admin.Post("/routing/reassignInstance", web.Lenient(s.compat.ReassignInstance, "nodeTag", "framedb")),
-		web.Admin.Post("/routing/reassignSource", web.Lenient(s.compat.ReassignSource, "sourceId", "nodeTag", "framedb")),
-		web.Admin.Post("/routing/ressignSource", web.Lenient(s.compat.ReassignSource, "sourceId", "nodeTag", "framedb")), // sic
+		web.Admin.Post("/routing/reassignSource", web.LenientExcept(compat.MappingFields(), s.compat.ReassignSource, "sourceId", "nodeTag", "framedb")),
+		web.Admin.Post("/routing/ressignSource", web.LenientExcept(compat.MappingFields(), s.compat.ReassignSource, "sourceId", "nodeTag", "framedb")), // sic
 		web.Reader.Post("/routing/getLeastAssignedInstance", web.Lenient(s.compat.LeastAssigned, "nodeTag")),
 		web.Reader.Post("/routing/getMaxAssignedInstance", web.Lenient(s.compat.MaxAssigned, "nodeTag")),
-		web.Admin.Post("/routing/updateMetadata", web.Lenient(s.compat.UpdateMetadata, "sourceId", "nodeTag", "metadata")),
+		web.Admin.Post("/routing/updateMetadata", web.LenientExcept(compat.MappingFields(), s.compat.UpdateMetadata, "sourceId", "nodeTag", "metadata")),
 		web.Reader.Post("/routing/getMappingMetadata", web.Lenient(s.compat.GetMetadata, "sourceId", "nodeTag")),
 
 		web.Admin.Post("/backpressure/enable", web.Lenient(s.compat.Pressure(true), "sourceId")),
@@ -70,12 +70,12 @@ func (s *Server) compatRoutes() []web.Route {
 		web.Reader.Post("/nodes/getFramedbNodes", web.Lenient(s.compat.GetFramedbNodes, "nodeTag")),
 
 		web.Reader.Get("/framedb/persistent-instances", s.compat.ListStorage),
-		web.Admin.Post("/framedb/persistent-instances", web.Lenient(s.compat.CreateStorage, "framedb_id")),
+		web.Admin.Post("/framedb/persistent-instances", web.LenientExcept(compat.CreateStorageFields(), s.compat.CreateStorage, "framedb_id")),
 		web.Reader.Get("/framedb/persistent-instances/:framedb_id", s.compat.GetStorage),
 		web.Admin.Delete("/framedb/persistent-instances/:framedb_id", s.compat.RemoveStorage),
-		web.Admin.Post("/framedb/persistent-instances/:framedb_id/update", web.Lenient(s.compat.UpdateStorage)),
+		web.Admin.Post("/framedb/persistent-instances/:framedb_id/update", web.LenientExcept(compat.UpdateStorageFields(), s.compat.UpdateStorage)),
 		web.Reader.Get("/framedb/instances", s.compat.ListMemory),
-		web.Admin.Post("/framedb/instances", web.Lenient(s.compat.CreateMemory, "framedb_id")),
+		web.Admin.Post("/framedb/instances", web.LenientExcept(compat.CreateClusterFields(), s.compat.CreateMemory, "framedb_id")),
 		web.Reader.Get("/framedb/instances/:framedb_id", s.compat.GetMemory),
 		web.Admin.Delete("/framedb/instances/:framedb_id", s.compat.RemoveMemory),
 		web.Admin.Post("/framedb/instances/:framedb_id/config", s.compat.ConfigMemory()),

@@ -41,11 +41,12 @@ func TestV1RoutesManageClusters(t *testing.T) {
 	}
 }
 
-// If the wait times out, the request succeeds with phase creating.
+// If the wait times out, the request fails, and the cluster stays in phase creating.
 func TestClusterCreationContinuesAfterWaitTimeout(t *testing.T) {
 	a := newAPI(t)
 	a.store.applied = nil
-	c := decoded[wire.Cluster](t, a.post("/v1/clusters?wait=10ms", `{"name":"slow","node_tag":"node-1","replicas":1,"quorum":1}`).want(t, 201))
+	a.post("/v1/clusters?wait=10ms", `{"name":"slow","node_tag":"node-1","replicas":1,"quorum":1}`).refused(t, wire.CodeTimeout, "")
+	c := decoded[wire.Cluster](t, a.get("/v1/clusters/slow").want(t, 200))
 	if c.Status.Phase != wire.PhaseCreating {
 		t.Errorf("phase %q", c.Status.Phase)
 	}
@@ -88,7 +89,7 @@ func TestClusterRemovalEndsCreateWait(t *testing.T) {
 			s.must(t, state.PurgeCluster{Name: c.Names[0]})
 		}
 	}
-	a.post("/v1/clusters?wait=10m", `{"name":"brief","node_tag":"node-1","replicas":1,"quorum":1}`).want(t, 201)
+	a.post("/v1/clusters?wait=10m", `{"name":"brief","node_tag":"node-1","replicas":1,"quorum":1}`).refused(t, wire.CodeConflict, "")
 }
 
 // eventually polls for up to a minute.

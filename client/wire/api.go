@@ -63,6 +63,8 @@ type CreateCluster struct {
 	ClusterSpec
 	// Metadata is Cluster.Metadata.
 	Metadata json.RawMessage `json:"metadata,omitempty"`
+	// NotAcrossNodes declines the default of [ClusterSpec.GoesAcrossNodes]. In JSON, it is "across_nodes": false.
+	NotAcrossNodes bool `json:"-"`
 }
 
 // RemovedCluster is the response to DELETE /v1/clusters/{name}. It reports what happened

@@ -51,6 +51,18 @@ func (u *UpdateCluster) CheckFixed(s *ClusterSpec) error {
 	return nil
 }
 
+// GoesAcrossNodes reports whether a new cluster gets AcrossNodes if its creator does not choose. That
+// needs the process driver, a usable permanent node for each of at least three members, and a quorum
+// that survives the loss of one. driver and members are those of Status.
+func (s *ClusterSpec) GoesAcrossNodes(driver string, members []Member) bool {
+	if driver != "process" || s.Node != "" || s.Replicas < MinAcrossNodes || s.Quorum >= s.Replicas {
+		return false
+	}
+
+	permanent := slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return m.Ephemeral })
+	return UsableNodes(permanent, s.NodeTag) >= s.Replicas
+}
+
 // CheckNodes rejects a cluster across nodes that has more members than usable nodes, which are
 // the live nodes of its tag that are not draining.
 func (s *ClusterSpec) CheckNodes(usable int) error {

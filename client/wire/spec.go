@@ -47,8 +47,11 @@ type ClusterSpec struct {
 	// Backup turns the append-only file on; off by default.
 	Backup bool `json:"backup"`
 	// AcrossNodes puts each member on a different node of the tag, so that the cluster
-	// survives the loss of a node. It is chosen at creation.
+	// survives the loss of a node. It is chosen at creation; see [ClusterSpec.GoesAcrossNodes].
 	AcrossNodes bool `json:"across_nodes,omitempty"`
+	// RecreateEmpty lets another node recreate the cluster empty while its only node is down. That
+	// suits caches and cameras. It has no effect with Backup, Node or AcrossNodes, or on Kubernetes.
+	RecreateEmpty bool `json:"recreate_empty,omitempty"`
 	// TLS makes Redis and Sentinel accept only TLS on their TCP ports.
 	TLS bool `json:"tls,omitempty"`
 	// MaxMemory limits each member, in bytes; 0 means no limit. A cluster that is created with
@@ -133,6 +136,7 @@ type UpdateCluster struct {
 	FailoverTimeout *int64  `json:"failover_timeout_ms,omitempty"`
 	ParallelSyncs   *int    `json:"parallel_syncs,omitempty"`
 	TLS             *bool   `json:"tls,omitempty"`
+	RecreateEmpty   *bool   `json:"recreate_empty,omitempty"`
 	// AcrossNodes must be the cluster's present value, since it cannot change.
 	AcrossNodes *bool `json:"across_nodes,omitempty"`
 	// Settings sets the named parameters. A null value makes FrameDB stop managing the
@@ -153,6 +157,7 @@ func (u *UpdateCluster) ApplyTo(spec *ClusterSpec) {
 	set(&spec.Backup, u.Backup)
 	set(&spec.AcrossNodes, u.AcrossNodes)
 	set(&spec.TLS, u.TLS)
+	set(&spec.RecreateEmpty, u.RecreateEmpty)
 	if u.MaxMemory != nil && *u.MaxMemory != spec.MaxMemory {
 		spec.MaxMemory, spec.MaxMemoryDefault = *u.MaxMemory, false
 	}

@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
@@ -57,7 +58,7 @@ func (d *Driver) ensureForwarder(ctx context.Context, t *dirLock, name wire.Clus
 	if len(c.members) == 0 {
 		return wire.Endpoint{}, wire.Errorf(wire.CodeNotFound, "cluster %s has no members on this node", name)
 	}
-	c.others = others
+	c.others = slices.DeleteFunc(slices.Clone(others), func(m deploy.Address) bool { return c.member(m.Ordinal) != nil })
 	if running && probe && t.frozen(ctx, d.cfg.localDialer(), c.forwarder.Endpoint) {
 		d.log.Warn("a forwarder does not answer and is replaced", "cluster", name, "log", c.forwarder.log())
 		if err := d.end(ctx, c.forwarder, 0); err != nil {

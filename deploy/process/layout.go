@@ -58,7 +58,7 @@ type cluster struct {
 	members []*member // by ordinal
 	login   peerLogin
 
-	// In a cluster across nodes, part identifies the only member here. others are the members
+	// In a cluster across nodes, part identifies the first member that came here. others are the members
 	// elsewhere, if the caller knows them.
 	part   *deploy.Part
 	others []deploy.Address
@@ -81,7 +81,8 @@ func (c *cluster) hasStarted() bool {
 func (c *cluster) complete() bool {
 	isComplete := func(ordinal int) bool { m := c.member(ordinal); return m != nil && m.filesComplete() }
 	if c.acrossNodes() {
-		return c.hasSpec && c.part != nil && isComplete(c.part.Ordinal)
+		isIncomplete := func(m *member) bool { return !m.filesComplete() }
+		return c.hasSpec && c.part != nil && len(c.members) > 0 && !slices.ContainsFunc(c.members, isIncomplete)
 	}
 	for ordinal := range c.spec.Replicas {
 		if !isComplete(ordinal) {

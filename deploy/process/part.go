@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -36,12 +37,36 @@ func (c *cluster) readPart() error {
 // acrossNodes reports whether the cluster's other members are on other nodes.
 func (c *cluster) acrossNodes() bool { return c.part != nil || c.spec.AcrossNodes }
 
-// holds reports whether the cluster's files and processes, if any, belong to p.
+// holds reports whether the cluster's files and processes, if any, belong to the cluster of p.
 func (c *cluster) holds(p deploy.Part) bool {
 	if c.part != nil {
-		return c.part.Is(p)
+		return c.part.Cluster == p.Cluster && c.part.Created == p.Created
 	}
-	return (!c.hasSpec || c.spec.AcrossNodes) && !slices.ContainsFunc(c.members, func(m *member) bool { return m.ordinal != p.Ordinal })
+	return !c.hasSpec || c.spec.AcrossNodes
+}
+
+// hasEarlierMember reports whether a member is here that is neither p nor one of its neighbors.
+func (c *cluster) hasEarlierMember(p deploy.Part, neighbors []int) bool {
+	return slices.ContainsFunc(c.members, func(m *member) bool {
+		return m.ordinal != p.Ordinal && !slices.Contains(neighbors, m.ordinal)
+	})
+}
+
+// parts returns a part for each member's directory, or the first part if there is no directory.
+func (c *cluster) parts() (parts []deploy.Part) {
+	entries, _ := os.ReadDir(c.dir) // the next pass tries again
+	for _, entry := range entries {
+		if ordinal, err := strconv.Atoi(entry.Name()); err == nil {
+			p := *c.part
+			p.Ordinal = ordinal
+			parts = append(parts, p)
+		}
+	}
+
+	if len(parts) == 0 {
+		return []deploy.Part{*c.part}
+	}
+	return parts
 }
 
 func (d *Driver) occupiedError(name wire.ClusterName) error {
@@ -60,7 +85,7 @@ func (d *Driver) Parts(context.Context) (parts []deploy.Part, err error) {
 			return nil, err
 		}
 		if c.part != nil && c.part.Cluster == name {
-			parts = append(parts, *c.part)
+			parts = append(parts, c.parts()...)
 		}
 	}
 	return parts, nil
@@ -73,6 +98,9 @@ func (d *Driver) Execute(ctx context.Context, p deploy.Part, o deploy.Order) (de
 		return deploy.PartState{}, err
 	}
 	defer d.release(t)
+	if o.Retire {
+		return deploy.PartState{}, d.retirePart(ctx, t, p)
+	}
 	if o.Spec == nil {
 		c, err := d.loadObserved(p.Cluster)
 		if err != nil {
@@ -91,6 +119,20 @@ func (d *Driver) Execute(ctx context.Context, p deploy.Part, o deploy.Order) (de
 		a.readPartState(ctx, &state)
 	}
 	return state, cmp.Or(failed, err)
+}
+
+// retirePart leaves the forwarder's configuration to the next ServePart.
+func (d *Driver) retirePart(ctx context.Context, t *dirLock, p deploy.Part) error {
+	a, err := d.begin(t, p.Cluster)
+	if err != nil {
+		return err
+	}
+
+	m := a.c.member(p.Ordinal)
+	if m == nil || !a.c.holds(p) {
+		return nil
+	}
+	return d.endMember(ctx, t, m)
 }
 
 func (d *Driver) partState(t *dirLock, c *cluster, p deploy.Part) (state deploy.PartState, err error) {
@@ -159,8 +201,7 @@ func (d *Driver) ServePart(ctx context.Context, p deploy.Part, r deploy.Routes) 
 	}
 	linkErr := d.linkCluster(p.Cluster, r.Master)
 	if d.cfg.Forwarder != "" {
-		others := slices.DeleteFunc(slices.Clone(r.Members), func(m deploy.Address) bool { return m.Ordinal == p.Ordinal })
-		_, err = d.ensureForwarder(ctx, t, p.Cluster, others, r.Healthy)
+		_, err = d.ensureForwarder(ctx, t, p.Cluster, r.Members, r.Healthy)
 	}
 	return errors.Join(err, linkErr)
 }

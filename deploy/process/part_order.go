@@ -29,7 +29,7 @@ func (a *clusterApply) execute(ctx context.Context, p deploy.Part, o deploy.Orde
 	if err := a.spec.Validate(); err != nil {
 		return err
 	}
-	m, err := a.preparePart(ctx, p)
+	m, err := a.preparePart(ctx, p, o.Neighbors)
 	if err != nil {
 		return err
 	}
@@ -64,8 +64,8 @@ func (a *clusterApply) stop(ctx context.Context, s server) error {
 }
 
 // preparePart creates or repairs the files of the member and observes its servers.
-func (a *clusterApply) preparePart(ctx context.Context, p deploy.Part) (*member, error) {
-	if !a.c.holds(p) {
+func (a *clusterApply) preparePart(ctx context.Context, p deploy.Part, neighbors []int) (*member, error) {
+	if !a.c.holds(p) || a.c.hasEarlierMember(p, neighbors) {
 		return nil, a.occupiedError(p.Cluster)
 	}
 	if a.c.part == nil {

@@ -55,7 +55,7 @@ func (b *bench) killMasters(label, binary string, acrossNodes bool) {
 
 	a, start := agents[0], time.Now()
 	spec := wire.ClusterSpec{NodeTag: "site", Replicas: 3, Quorum: 2, AcrossNodes: acrossNodes}
-	must(a.api.CreateCluster(b.ctx, wire.CreateCluster{Name: benchCluster, ClusterSpec: spec}, timeout))
+	must(a.api.CreateCluster(b.ctx, wire.CreateCluster{Name: benchCluster, ClusterSpec: spec, NotAcrossNodes: !acrossNodes}, timeout))
 	b.report("start of a cluster, "+label, time.Since(start).Seconds(), "s", goal{})
 
 	store := must(a.api.Objects(b.ctx, wire.FrameDBID(benchCluster)))

@@ -131,6 +131,7 @@ func clusterFlags(spec wire.ClusterSpec) (flags []string) {
 
 	add(spec.TLS, "--tls")
 	add(spec.Backup, "--backup")
+	add(spec.RecreateEmpty, "--recreate-empty")
 	add(spec.EnableMetrics, "--metrics")
 	add(spec.MaxMemory > 0 && !spec.MaxMemoryDefault, "--max-memory", units.FormatSize(spec.MaxMemory))
 	add(spec.MaxMemoryPolicy != defaults.MaxMemoryPolicy, "--max-memory-policy", spec.MaxMemoryPolicy)

@@ -105,6 +105,7 @@ func (t *tx) setDefaultMaxMemory(limits map[wire.ClusterName]int64) {
 }
 
 func (c PlaceMembers) apply(t *tx) (any, error) {
+	first := c.Nodes[:min(len(c.Nodes), wire.MinAcrossNodes)] // further members may share a node
 	old, err := t.openCluster(c.Name)
 	switch {
 	case err != nil:
@@ -113,7 +114,7 @@ func (c PlaceMembers) apply(t *tx) (any, error) {
 		return nil, wire.Errorf(wire.CodeConflict, "cluster %q is not across nodes", c.Name)
 	case c.Epoch != old.Status.OwnerEpoch:
 		return nil, epochError(Item{Cluster: c.Name}, old.Status.Owner, old.Status.OwnerEpoch, c.Epoch)
-	case len(slices.Compact(slices.Sorted(slices.Values(c.Nodes)))) < len(c.Nodes):
+	case len(slices.Compact(slices.Sorted(slices.Values(first)))) < len(first):
 		return nil, wire.InField("nodes", wire.Errorf(wire.CodeInvalidArgument, "%v names a node twice", c.Nodes))
 	case slices.Equal(c.Nodes, old.Placement):
 		return nil, nil

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"slices"
 	"strings"
 
 	memdb "github.com/hashicorp/go-memdb"
@@ -152,7 +153,7 @@ func ownerKey(owner wire.NodeName, name string) []byte {
 }
 
 func placementKeys(c *wire.Cluster) (keys [][]byte) {
-	for _, node := range c.Placement {
+	for _, node := range slices.Compact(slices.Sorted(slices.Values(c.Placement))) {
 		keys = append(keys, key(string(node), string(c.Name)))
 	}
 	return keys

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/fleet/placement"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -15,7 +16,7 @@ func couldBeTakenOver(v *state.View, self wire.NodeName, source wire.SourceID) b
 		return false
 	}
 
-	// What has its data on this node's disk keeps its owner, but not under every older leader.
+	// What has its data on this node keeps its owner, but not under every older leader.
 	node, registered := v.Node(self)
 	diskPins := registered && node.Driver == "process" && v.HasFleet()
 
@@ -33,7 +34,7 @@ func couldBeTakenOver(v *state.View, self wire.NodeName, source wire.SourceID) b
 		return false
 	}
 
-	clusterStays := c.Node != "" || (diskPins && c.Backup && !c.AcrossNodes)
+	clusterStays := c.Node != "" || (diskPins && !c.AcrossNodes && !placement.MayBeEmptied(c, node.Ephemeral))
 	return (mappings[0].Placed || !clusterStays) && anotherCarries(v, self, c.NodeTag)
 }
 

@@ -114,6 +114,7 @@ func (d *Driver) send(ctx context.Context, row *wire.Cluster, choose func(*membe
 			continue
 		}
 		req.Epoch = d.epoch
+		req.Order.Neighbors = slices.DeleteFunc(ordinalsOn(row, m.node), func(ordinal int) bool { return ordinal == i })
 		req.Part = deploy.Part{Cluster: row.Name, Created: row.CreateIndex, Ordinal: i, Deployment: d.cfg.Network.Deployment()}
 		calls.Go(func() {
 			rep, err := call(ctx, d.cfg.Network, m.node, req)
@@ -145,19 +146,22 @@ func (d *Driver) lastKnown(p deploy.Part, node wire.NodeName) deploy.PartState {
 	}}
 }
 
-// spareNodes returns the nodes that may take a member of the cluster, those with the fewest members
-// first. A hash breaks ties, so that the first masters of many clusters are on different nodes.
+// spareNodes returns the nodes that may take a member of the cluster, permanent ones and those with the
+// fewest members first. A hash breaks ties, so that the first masters of many clusters are on different nodes.
 func (d *Driver) spareNodes(row *wire.Cluster) (spare []wire.NodeName) {
 	view, eligible := d.cfg.Store.View(), d.cfg.Able()
-	load := map[wire.NodeName]int{}
+	load, risk := map[wire.NodeName]int{}, map[wire.NodeName]int{}
 	for _, n := range view.NodesWithTag(row.NodeTag) {
 		if eligible[n.Name] && !n.Draining && !slices.Contains(row.Placement, n.Name) {
 			spare, load[n.Name] = append(spare, n.Name), len(view.ClustersPlacedOn(n.Name))
 		}
+		if n.Ephemeral {
+			risk[n.Name] = 1
+		}
 	}
 	hash := func(n wire.NodeName) uint32 { return crc32.ChecksumIEEE([]byte(string(n) + "/" + string(row.Name))) }
 	slices.SortFunc(spare, func(a, b wire.NodeName) int {
-		return cmp.Or(cmp.Compare(load[a], load[b]), cmp.Compare(hash(a), hash(b)))
+		return cmp.Or(cmp.Compare(risk[a], risk[b]), cmp.Compare(load[a], load[b]), cmp.Compare(hash(a), hash(b)))
 	})
 	return spare
 }
@@ -170,7 +174,11 @@ func (d *Driver) Apply(ctx context.Context, _ wire.ClusterName, spec wire.Cluste
 	if err != nil {
 		return err
 	}
-	if nodes := d.observed.place(spec.Replicas, d.spareNodes(row)); !slices.Equal(nodes, row.Placement) {
+	nodes := d.observed.place(spec.Replicas, d.spareNodes(row))
+	if len(d.cfg.Store.View().NodesWithTag(row.NodeTag)) < spec.Replicas {
+		nodes = d.observed.share(nodes, spec.Replicas)
+	}
+	if !slices.Equal(nodes, row.Placement) {
 		d.cfg.Logger.Info("placing the members", "cluster", d.name, "nodes", nodes)
 		if _, err := d.cfg.Store.Propose(ctx, "", state.PlaceMembers{Name: d.name, Epoch: d.epoch, Nodes: nodes}); err != nil {
 			return err

@@ -123,6 +123,26 @@ func (ms members) place(size int, spare []wire.NodeName) []wire.NodeName {
 	return nodes
 }
 
+// share completes a placement for a tag with too few nodes. Each new member joins the node with the
+// fewest members. The first members never share a node, and those of removed nodes wait for a spare one.
+func (ms members) share(nodes []wire.NodeName, size int) []wire.NodeName {
+	if len(nodes) < wire.MinAcrossNodes {
+		return nodes
+	}
+
+	hosts := slices.DeleteFunc(slices.Clone(nodes), func(node wire.NodeName) bool {
+		return ms.find(func(m *member) bool { return m.node == node && (!m.responds() || m.leaving) }) != nil
+	})
+	for len(nodes) < size && len(hosts) > 0 {
+		load := map[wire.NodeName]int{}
+		for _, node := range nodes {
+			load[node]++
+		}
+		nodes = append(nodes, slices.MinFunc(hosts, func(a, b wire.NodeName) int { return load[a] - load[b] }))
+	}
+	return nodes
+}
+
 // mayMove reports whether a member should leave its node now. All others must have the data, so
 // members move one at a time.
 func (ms members) mayMove(m *member) bool {

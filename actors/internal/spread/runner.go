@@ -128,7 +128,7 @@ func (r *Runner) reconcile(ctx context.Context, view *state.View) error {
 		switch {
 		case !ok || !isPlaced(row, p, r.cfg.Node):
 			err = r.removeStray(ctx, p)
-		case row.Status.Phase != wire.PhaseRemoving:
+		case row.Status.Phase != wire.PhaseRemoving && servesForNode(row, p):
 			err = r.serve(ctx, view, row, p)
 		default:
 			continue
@@ -138,6 +138,16 @@ func (r *Runner) reconcile(ctx context.Context, view *state.View) error {
 		}
 	}
 	return errors.Join(problems...)
+}
+
+// servesForNode reports whether a placed member is the one that its node's forwarder and links follow:
+// the master, or else the first member there.
+func servesForNode(row *wire.Cluster, p deploy.Part) bool {
+	ordinals := ordinalsOn(row, row.Placement[p.Ordinal])
+	if _, master, known := row.Status.Master.SplitMember(); known && slices.Contains(ordinals, master) {
+		return p.Ordinal == master
+	}
+	return p.Ordinal == ordinals[0]
 }
 
 // serve keeps the forwarder and the links of a member's cluster.
@@ -177,6 +187,10 @@ func (r *Runner) removeStray(ctx context.Context, p deploy.Part) error {
 	case exists && (p.Ordinal >= row.Replicas || left),
 		!exists && p.Deployment == r.cfg.Network.Deployment():
 		r.cfg.Logger.Info("removing a member that has left this node", "member", p.ID())
+		if exists && slices.Contains(row.Placement, r.cfg.Node) {
+			_, err := r.cfg.Host.Execute(ctx, p, deploy.Order{Retire: true})
+			return err
+		}
 		return r.cfg.Host.Remove(ctx, p.Cluster)
 	}
 	dir, err := r.cfg.Host.SetAside(ctx, p.Cluster)

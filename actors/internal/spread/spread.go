@@ -88,6 +88,16 @@ func call(ctx context.Context, network Network, to wire.NodeName, req request) (
 
 func (r *request) observes() bool { return r.Order.Spec == nil && !r.Remove }
 
+// ordinalsOn returns the members that are placed on a node.
+func ordinalsOn(row *wire.Cluster, node wire.NodeName) (ordinals []int) {
+	for ordinal, placed := range row.Placement {
+		if placed == node {
+			ordinals = append(ordinals, ordinal)
+		}
+	}
+	return ordinals
+}
+
 // isPlaced reports whether the cluster has the member on the node.
 func isPlaced(row *wire.Cluster, p deploy.Part, node wire.NodeName) bool {
 	return row.CreateIndex == p.Created && p.Ordinal >= 0 && p.Ordinal < len(row.Placement) && row.Placement[p.Ordinal] == node

@@ -15,9 +15,9 @@ import (
 // MembersOn returns how many members of a cluster run as processes on a node.
 func MembersOn(c *wire.Cluster, node wire.NodeName) int64 {
 	switch {
-	case c.AcrossNodes && slices.Contains(c.Placement, node):
-		return 1
-	case !c.AcrossNodes && c.Status.Owner == node:
+	case c.AcrossNodes:
+		return int64(len(slices.DeleteFunc(slices.Clone(c.Placement), func(n wire.NodeName) bool { return n != node })))
+	case c.Status.Owner == node:
 		return int64(c.Replicas)
 	}
 	return 0

@@ -18,6 +18,7 @@ import (
 	"github.com/framedb/framedb/client/objects/redisstore"
 	"github.com/framedb/framedb/client/objects/reststore"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/replication/replicawait"
 	"github.com/framedb/framedb/internal/testkit/apitest"
 	"github.com/framedb/framedb/internal/testkit/planetest"
@@ -169,6 +170,7 @@ func TestReplicaWaitBlocksNoReadAndSurvivesAnInterruption(t *testing.T) {
 	store := objectsOf(t, c, "mem")
 	count := wire.NewFrameKey("cam", 0, 0, 1).Count()
 	m.must(m.master.Set(t.Context(), count, 10, 0).Err())
+	putString(t, store, "first", "loads the script, so that each wait below follows its write")
 	resume := m.stall()
 
 	const puts = 4 // a whole pool of connections
@@ -289,10 +291,13 @@ func TestReplicaWaitCoversASourcesFormerCluster(t *testing.T) {
 	wantUnconfirmed(t, err, "0 of 1")
 }
 
-func TestReplicaWaitFailsAtAnOlderAgent(t *testing.T) {
+func TestReplicaWaitFailsAtAnAgentThatConfirmsNothing(t *testing.T) {
 	t.Parallel()
-	older := proctest.Serve(t, planetest.Answer(struct{}{}))
-	c, err := client.New(client.Config{Addrs: []string{older.URL}})
+	agent := proctest.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		feature.Announce(w.Header())
+		planetest.Answer(struct{}{})(w, r)
+	}))
+	c, err := client.New(client.Config{Addrs: []string{agent.URL}})
 	if err != nil {
 		t.Fatal(err)
 	}

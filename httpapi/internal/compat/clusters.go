@@ -10,7 +10,6 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/raftstore/state"
 )
 
 // The bodies of the first FrameDB's /cluster and /replication endpoints.
@@ -24,6 +23,7 @@ type (
 		Replicas      int          `json:"replicas"`
 		EnableMetrics bool         `json:"enableMetrics"`
 		Quorum        int          `json:"quorum"`
+		Backup        bool         `json:"backup"`
 	}
 
 	createClusterRequest struct {
@@ -58,11 +58,11 @@ func SpecFields(more ...string) []string {
 }
 
 func (in *specRequest) spec() wire.ClusterSpec {
-	return wire.ClusterSpec{NodeTag: in.NodeTag, Replicas: in.Replicas, Quorum: in.Quorum, EnableMetrics: in.EnableMetrics}
+	return wire.ClusterSpec{NodeTag: in.NodeTag, Replicas: in.Replicas, Quorum: in.Quorum, EnableMetrics: in.EnableMetrics, Backup: in.Backup}
 }
 
 func (s *Service) CreateCluster(c *gin.Context, in *createClusterRequest) (web.Reply, error) {
-	list, err := s.cfg.Control.CreateClusters(c, []wire.ClusterName{in.Cluster}, in.spec(), nil)
+	list, err := s.cfg.Control.CreateClusters(c, []wire.ClusterName{in.Cluster}, control.NewCluster{Spec: in.spec()})
 	if err != nil {
 		return web.Reply{}, err
 	}
@@ -100,7 +100,7 @@ func (s *Service) createMissing(c *gin.Context, names []wire.ClusterName, spec w
 	if len(missing) == 0 {
 		missing, list = names, nil
 	}
-	created, err := s.cfg.Control.CreateClusters(c, missing, spec, nil)
+	created, err := s.cfg.Control.CreateClusters(c, missing, control.NewCluster{Spec: spec})
 	list = append(list, created...)
 	slices.SortFunc(list, func(a, b wire.Cluster) int { return slices.Index(names, a.Name) - slices.Index(names, b.Name) })
 	return list, err
@@ -217,7 +217,7 @@ func (s *Service) CreateReplication(c *gin.Context, in *replicationRequest) (web
 	if err != nil {
 		return web.Reply{}, err
 	}
-	row, err := s.cfg.Control.UpdateCluster(c, state.UpdateCluster{Name: in.Cluster, UpdateCluster: wire.UpdateCluster{Replicas: &in.Replicas}})
+	row, err := s.cfg.Control.ScaleCluster(c, in.Cluster, in.Replicas)
 	if err != nil {
 		return web.Reply{}, scaleError(err, in.Replicas, before.Quorum)
 	}

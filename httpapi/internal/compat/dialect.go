@@ -40,13 +40,8 @@ func wrap(c *gin.Context, body any) envelope {
 }
 
 func ignoredFieldWarnings(c *gin.Context) (warnings []string) {
-	remedy := ""
-	if strings.HasPrefix(c.FullPath(), "/cluster/createCluster") {
-		remedy = ": for further settings, such as backup, use POST /v1/clusters or framedb cluster update"
-	}
-
 	for _, field := range web.IgnoredFields(c) {
-		warnings = append(warnings, fmt.Sprintf("the field %q is unknown here, and has no effect%s", field, remedy))
+		warnings = append(warnings, fmt.Sprintf("the field %q is unknown here, and has no effect", field))
 	}
 	return warnings
 }
@@ -67,7 +62,7 @@ func Dialect(r web.Route) web.Route {
 	r.Compat = true
 	r.Handle = func(c *gin.Context) (web.Reply, error) {
 		rep, err := handle(c)
-		if _, coded := errors.AsType[*wire.Error](err); coded {
+		if e, coded := errors.AsType[*wire.Error](err); coded && e.Code != wire.CodeUnknownField { // the caller has spelled that field
 			return web.Reply{}, web.Respell(err, fieldSpelling)
 		}
 		rep.Body = wrap(c, rep.Body)

@@ -122,7 +122,7 @@ func (s *Service) CreateMemory(c *gin.Context, in *newMemory) (web.Reply, error)
 	}
 	spec := wire.ClusterSpec{NodeTag: tag, Replicas: 1, Quorum: 1}
 	config.ApplyTo(&spec)
-	list, err := s.cfg.Control.CreateClusters(c, []wire.ClusterName{wire.ClusterName(in.ID)}, spec, in.Metadata)
+	list, err := s.cfg.Control.CreateClusters(c, []wire.ClusterName{wire.ClusterName(in.ID)}, control.NewCluster{Spec: spec, Metadata: in.Metadata})
 	if err != nil {
 		spelling := redisSpelling("redis_config")
 		spelling["name"], spelling["node_tag"] = "framedb_id", node
@@ -200,6 +200,7 @@ type configBody struct {
 // ConfigMemory changes parameters of Redis while it runs.
 func (s *Service) ConfigMemory() web.Handler {
 	decoder := web.NewDecoder[configBody](false, nil)
+	besideConfig := web.NewDecoder[configBody](false, nil).Refusing(UpdateClusterFields())
 	return func(c *gin.Context) (web.Reply, error) {
 		body, err := web.ReadBody(c, wire.MaxBody, web.EagerBody)
 		if err != nil {
@@ -212,6 +213,11 @@ func (s *Service) ConfigMemory() web.Handler {
 		config, field := in.RedisConfig, "redis_config"
 		if config == nil {
 			config, field = in.Config, "config"
+		}
+		if config != nil {
+			if err := besideConfig.Decode(body, new(configBody)); err != nil {
+				return web.Reply{}, err
+			}
 		}
 		if config == nil {
 			config, field = redisConfig{}, ""

@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/storage/copies"
 )
 
 // This file serves /framedb/persistent-instances.
@@ -36,8 +37,8 @@ type newStorage struct {
 }
 
 // update converts the fields to a storage update. spelling maps the field names in the
-// store's errors to those that the client used.
-func (p *storageParts) update() (u wire.UpdateStorage, spelling map[string]string, err error) {
+// store's errors to those that the client used. Where TiDB does not run, a replication of 3 means three copies.
+func (p *storageParts) update(driver string) (u wire.UpdateStorage, spelling map[string]string, err error) {
 	spelling = map[string]string{}
 	u.Password, u.Copies = p.Password, p.Copies
 	if u.StorageSize = p.Size; u.StorageSize == nil {
@@ -46,6 +47,13 @@ func (p *storageParts) update() (u wire.UpdateStorage, spelling map[string]strin
 	if len(p.Replication) > 0 {
 		if u.Replicas, err = replicationOf(p.Replication); err != nil {
 			return u, nil, wire.InField("replication", err)
+		}
+		if driver != kubernetesDriver && u.Replicas.TiKV > 1 {
+			if u.Replicas.TiKV != copies.Count || (u.Copies != 0 && u.Copies != copies.Count) {
+				return u, nil, wire.InField("replication", wire.Errorf(wire.CodeInvalidArgument,
+					"outside Kubernetes, an instance has one copy or three: give 1 or 3, and no other number in copies"))
+			}
+			u.Replicas, u.Copies, spelling["copies"] = nil, copies.Count, "replication"
 		}
 	}
 	for _, f := range []struct {
@@ -187,7 +195,7 @@ func (s *Service) CreateStorage(c *gin.Context, in *newStorage) (web.Reply, erro
 	if err != nil {
 		return web.Reply{}, err
 	}
-	parts, spelling, err := in.update()
+	parts, spelling, err := in.update(s.cfg.Driver)
 	if err != nil {
 		return web.Reply{}, err
 	}
@@ -209,7 +217,7 @@ func (s *Service) CreateStorage(c *gin.Context, in *newStorage) (web.Reply, erro
 	if err != nil {
 		return web.Reply{}, web.Respell(err, spelling)
 	}
-	return web.OK(s.storageInfoOf(&row))
+	return s.changedStorage(c, &row)
 }
 
 func (s *Service) UpdateStorage(c *gin.Context, in *storageParts) (web.Reply, error) {
@@ -217,7 +225,7 @@ func (s *Service) UpdateStorage(c *gin.Context, in *storageParts) (web.Reply, er
 	if err != nil {
 		return web.Reply{}, err
 	}
-	update, spelling, err := in.update()
+	update, spelling, err := in.update(s.cfg.Driver)
 	if err != nil {
 		return web.Reply{}, err
 	}
@@ -225,7 +233,17 @@ func (s *Service) UpdateStorage(c *gin.Context, in *storageParts) (web.Reply, er
 	if err != nil {
 		return web.Reply{}, web.Respell(err, spelling)
 	}
-	return web.OK(s.storageInfoOf(&row))
+	return s.changedStorage(c, &row)
+}
+
+// changedStorage answers a request whose wait has ended.
+func (s *Service) changedStorage(c *gin.Context, row *wire.PersistentInstance) (web.Reply, error) {
+	if row.Status.Phase != wire.PhaseReady || row.Status.ObservedGeneration < row.Generation {
+		if err := control.Unfinished(c, "storage", string(row.ID), row.Status.Phase, row.Status.Reason); err != nil {
+			return web.Reply{}, err
+		}
+	}
+	return web.OK(s.storageInfoOf(row))
 }
 
 // removedStorage is the answer of DELETE /framedb/persistent-instances/{framedb_id}.

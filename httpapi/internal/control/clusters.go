@@ -11,15 +11,30 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// CreateClusters atomically creates clusters with one spec. It waits until they are ready
-// or ?wait= has passed; creation then continues in the background.
-func (s *Service) CreateClusters(c *gin.Context, names []wire.ClusterName, spec wire.ClusterSpec, metadata json.RawMessage) ([]wire.Cluster, error) {
+// NewCluster is what a request says about the clusters that it creates.
+type NewCluster struct {
+	Spec     wire.ClusterSpec
+	Metadata json.RawMessage
+	// NotAcrossNodes is that of wire.CreateCluster.
+	NotAcrossNodes bool
+}
+
+// CreateClusters atomically creates clusters with one spec, and waits until they are ready. After
+// ?wait= it returns the error of Unfinished.
+func (s *Service) CreateClusters(c *gin.Context, names []wire.ClusterName, in NewCluster) ([]wire.Cluster, error) {
 	p, cancel, err := s.WaitContextOf(c)
 	if err != nil {
 		return nil, err
 	}
 	defer cancel()
+
+	requested, spec := in.Spec, in.Spec
+	if !in.NotAcrossNodes && !s.onKubernetes() && spec.GoesAcrossNodes("process", s.cfg.Members()) {
+		spec.AcrossNodes = true
+	}
+	requested.ApplyDefaults()
 	spec.ApplyDefaults()
+
 	for _, name := range names {
 		if err := checkNewCluster(name); err != nil {
 			return nil, err
@@ -37,7 +52,7 @@ func (s *Service) CreateClusters(c *gin.Context, names []wire.ClusterName, spec 
 			return nil, err
 		}
 	}
-	request := state.CreateClusters{Names: names, Spec: spec, Metadata: metadata}
+	request := state.CreateClusters{Names: names, Spec: requested, Metadata: in.Metadata}
 	cmd := request
 	cmd.Spec = withDefaultMaxMemory(v, spec)
 	if err := s.checkSupported(&spec, &cmd.Spec); err != nil {
@@ -52,7 +67,7 @@ func (s *Service) CreateClusters(c *gin.Context, names []wire.ClusterName, spec 
 	if err := json.Unmarshal(res.Value, &list); err != nil {
 		return nil, err
 	}
-	return s.awaitReady(p, list)
+	return s.awaitReady(c, p, list)
 }
 
 // checkNewCluster validates the name of a new cluster. It rejects a name in the form of a
@@ -129,9 +144,24 @@ func (s *Service) DeadNodes() map[wire.NodeName]bool {
 	return dead
 }
 
-// UpdateCluster changes a spec. It waits until the change takes effect or ?wait= has
-// passed; the update then continues in the background.
+// UpdateCluster changes a spec, and waits for the change like CreateClusters. It refuses to give a
+// cluster across nodes more members than nodes.
 func (s *Service) UpdateCluster(c *gin.Context, cmd state.UpdateCluster) (wire.Cluster, error) {
+	return s.updateCluster(c, cmd, s.checkNodes)
+}
+
+// ScaleCluster is like UpdateCluster, but lets further members share a node if the tag has too few.
+func (s *Service) ScaleCluster(c *gin.Context, name wire.ClusterName, replicas int) (wire.Cluster, error) {
+	cmd := state.UpdateCluster{Name: name, UpdateCluster: wire.UpdateCluster{Replicas: &replicas}}
+	return s.updateCluster(c, cmd, func(v *state.View, spec *wire.ClusterSpec) error {
+		if !s.onKubernetes() && len(v.NodesWithTag(spec.NodeTag)) < spec.Replicas {
+			return nil
+		}
+		return s.checkNodes(v, spec)
+	})
+}
+
+func (s *Service) updateCluster(c *gin.Context, cmd state.UpdateCluster, checkGrowth func(*state.View, *wire.ClusterSpec) error) (wire.Cluster, error) {
 	p, cancel, err := s.WaitContextOf(c)
 	if err != nil {
 		return wire.Cluster{}, err
@@ -148,7 +178,7 @@ func (s *Service) UpdateCluster(c *gin.Context, cmd state.UpdateCluster) (wire.C
 	cmd.ApplyTo(&requested)
 	before := now.Replicas
 	if cmd.ApplyTo(&now); now.Replicas > before {
-		if err := s.checkNodes(s.cfg.Store.View(), &now); err != nil {
+		if err := checkGrowth(s.cfg.Store.View(), &now); err != nil {
 			return wire.Cluster{}, err
 		}
 	}
@@ -159,15 +189,28 @@ func (s *Service) UpdateCluster(c *gin.Context, cmd state.UpdateCluster) (wire.C
 	if err != nil {
 		return wire.Cluster{}, err
 	}
-	err = s.awaitOne(p, &row)
-	return row, err
+	rows, err := s.awaitReady(c, p, []wire.Cluster{row})
+	if err != nil {
+		return wire.Cluster{}, err
+	}
+	return rows[0], nil
 }
 
 // awaitReady waits until each cluster is ready at its generation in list or later, or
-// until p ends. It returns the current rows, and the last known row of a removed cluster.
-func (s *Service) awaitReady(p waitContext, list []wire.Cluster) ([]wire.Cluster, error) {
+// until p ends. It returns the current rows.
+func (s *Service) awaitReady(c *gin.Context, p waitContext, list []wire.Cluster) ([]wire.Cluster, error) {
 	for i := range list {
-		if err := s.awaitOne(p, &list[i]); err != nil {
+		row, generation := &list[i], list[i].Generation
+		if err := s.awaitOne(p, row); err != nil {
+			return nil, err
+		}
+		if isReady(row, generation) {
+			continue
+		}
+		if row.Status.Phase == wire.PhaseRemoving {
+			return nil, wire.Errorf(wire.CodeConflict, "cluster %q was removed before it was ready", row.Name)
+		}
+		if err := Unfinished(c, "cluster", string(row.Name), row.Status.Phase, row.Status.Reason); err != nil {
 			return nil, err
 		}
 	}
@@ -179,7 +222,8 @@ func (s *Service) awaitOne(p waitContext, c *wire.Cluster) error {
 	return s.await(p, func(v *state.View) bool {
 		now, found := v.Cluster(c.Name)
 		if !found || now.CreateIndex != created {
-			return true // the cluster was removed
+			c.Status.Phase = wire.PhaseRemoving
+			return true
 		}
 		*c = *now
 		return c.Status.Phase == wire.PhaseRemoving || isReady(c, generation)

@@ -53,6 +53,20 @@ func (s *Service) WaitContextOf(c *gin.Context) (waitContext, context.CancelFunc
 	return p, cancel, nil
 }
 
+// Unfinished returns the ErrTimeout of a request whose change has not taken effect within ?wait=, or nil
+// for wait=0. kind is the noun of the command line.
+func Unfinished(c *gin.Context, kind, name string, phase wire.Phase, reason string) error {
+	if wait, err := web.ParseWait(c.Request.URL.Query(), web.DefaultWait); err != nil || wait == 0 {
+		return err
+	}
+
+	progress := string(phase)
+	if reason != "" {
+		progress += ": " + reason
+	}
+	return wire.Errorf(wire.CodeTimeout, "%s %q is not ready yet (%s); the work continues: see framedb %[1]s info %[2]s", kind, name, progress)
+}
+
 // waitContext is the context of a blocking request. It ends on timeout, on shutdown, or when the
 // client disconnects.
 type waitContext struct {

@@ -84,7 +84,11 @@ func (r *cameraChange) createFirstCluster(v *state.View, tag wire.NodeTag, pinne
 		return wire.InField("node_tag", wire.Errorf(wire.CodeMissingField, "node %s has no tag: name one for the first cluster", name))
 	}
 
-	_, err := r.cfg.Control.CreateClusters(r.c, []wire.ClusterName{firstCluster}, wire.ClusterSpec{NodeTag: tag, Replicas: 1, Quorum: 1}, nil)
+	spec := wire.ClusterSpec{NodeTag: tag, Replicas: 1, Quorum: 1, RecreateEmpty: true}
+	_, err := r.cfg.Control.CreateClusters(r.c, []wire.ClusterName{firstCluster}, control.NewCluster{Spec: spec})
+	if errors.Is(err, wire.ErrTimeout) {
+		err = nil // the camera's frames wait for it
+	}
 	if errors.Is(err, wire.ErrAlreadyExists) {
 		return nil // a concurrent request has made it
 	}

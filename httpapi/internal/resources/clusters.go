@@ -23,8 +23,19 @@ func (s *Service) GetCluster(c *gin.Context) (control.ViewQuery, error) {
 	return func(v *state.View) (any, error) { return control.ClusterIn(v, name) }, err
 }
 
-func (s *Service) CreateCluster(c *gin.Context, in *wire.CreateCluster) (web.Reply, error) {
-	list, err := s.cfg.Control.CreateClusters(c, []wire.ClusterName{in.Name}, in.ClusterSpec, in.Metadata)
+// createCluster tells "across_nodes": false from its absence.
+type createCluster struct {
+	wire.CreateCluster
+	AcrossNodes *bool `json:"across_nodes"`
+}
+
+func (s *Service) CreateCluster(c *gin.Context, in *createCluster) (web.Reply, error) {
+	request := control.NewCluster{Spec: in.ClusterSpec, Metadata: in.Metadata}
+	if in.AcrossNodes != nil {
+		request.Spec.AcrossNodes, request.NotAcrossNodes = *in.AcrossNodes, !*in.AcrossNodes
+	}
+
+	list, err := s.cfg.Control.CreateClusters(c, []wire.ClusterName{in.Name}, request)
 	if err != nil {
 		return web.Reply{}, err
 	}

@@ -122,6 +122,7 @@ type decoder struct {
 	shape    *shape
 	strict   bool
 	required []string
+	refused  Refused
 }
 
 // NewDecoder returns a decoder for handlers that read the body themselves; see Strict and Lenient.
@@ -145,7 +146,7 @@ func (d *decoder) decode(body []byte, in any) (ignored []string, _ error) {
 	if err := checkJSON(body); err != nil {
 		return nil, err
 	}
-	w := walker{data: body, strict: d.strict}
+	w := walker{data: body, strict: d.strict, refused: d.refused}
 	seen, err := w.object(d.shape, reflect.ValueOf(in).Elem(), "")
 	if err != nil {
 		return nil, err

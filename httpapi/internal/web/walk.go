@@ -16,10 +16,11 @@ const maxIgnored = 10
 
 // walker traverses already validated JSON, field by field.
 type walker struct {
-	data   []byte
-	pos    int
-	depth  int
-	strict bool
+	data    []byte
+	pos     int
+	depth   int
+	strict  bool
+	refused Refused // at the top level
 	// ignored has the first unknown fields, unless strict is set.
 	ignored []string
 }
@@ -43,6 +44,12 @@ func (w *walker) object(s *shape, dst reflect.Value, path string) (map[string]bo
 		case w.strict && seen[name]:
 			return wire.InField(full, wire.Errorf(wire.CodeInvalidArgument, "appears twice (byte %d)", at))
 		case !known:
+			w.space()
+			if isNull := w.data[w.pos] == 'n'; path == "" && !isNull {
+				if err := w.refused.check(name); err != nil {
+					return err
+				}
+			}
 			if len(w.ignored) < maxIgnored {
 				w.ignored = append(w.ignored, full)
 			}

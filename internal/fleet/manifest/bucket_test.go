@@ -66,7 +66,7 @@ func TestBucketChangesArePlanned(t *testing.T) {
 		"{name: new, node_tag: u, each_node: true}":       "no live node",
 		"]\nstorage: [{framedb_id: one, node_tag: t}":     "bucket one has the same name",
 		"]\nclusters: [{name: set, node_tag: t}":          "bucket set has the same name",
-		"]\nstorage: [{framedb_id: x, bodies: {size: 1}}": "list it under buckets",
+		"]\nstorage: [{framedb_id: x, bodies: {size: 1Gi}}": "list it under buckets",
 	} {
 		plan, err := planOf(t, "buckets: ["+entry+"]", withBuckets(), false)
 		got := fmt.Sprint(err)

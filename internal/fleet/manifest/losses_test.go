@@ -156,7 +156,7 @@ func TestMeasureTakesUnseenDataForLost(t *testing.T) {
 
 // harmless lists the fields whose new value deletes nothing that exists, or that cannot change.
 var harmless = map[string]string{
-	"clusters":   "name node_tag node across_nodes replicas quorum enable_metrics down_after_ms failover_timeout_ms parallel_syncs tls settings metadata kubernetes",
+	"clusters":   "name node_tag node across_nodes replicas quorum enable_metrics down_after_ms failover_timeout_ms parallel_syncs tls recreate_empty settings metadata kubernetes",
 	"storage":    "framedb_id node_tag parameters external exclusive kubernetes password_file bodies copies",
 	"buckets":    "name node_tag node each_node store external password_file engine storage_size replicas parameters kubernetes copies",
 	"links":      "bucket folder origin node shared exclude no_default_excludes follow_symlinks",

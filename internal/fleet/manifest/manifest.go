@@ -186,6 +186,9 @@ func clusterOf(name wire.ClusterName, s wire.ClusterSpec, metadata json.RawMessa
 	if s.TLS {
 		u.TLS = &s.TLS
 	}
+	if s.RecreateEmpty {
+		u.RecreateEmpty = &s.RecreateEmpty
+	}
 	if s.AcrossNodes {
 		u.AcrossNodes = &s.AcrossNodes
 	}

@@ -21,6 +21,9 @@ func (p *planner) planClusters() {
 	for i, c := range p.file.Clusters {
 		e := entry{entryID{KindCluster, string(c.Name)}, "clusters", i}
 		c.NodeTag = cmp.Or(c.NodeTag, live[c.Name].NodeTag)
+		if c.AcrossNodes == nil {
+			c.AcrossNodes = new(p.isAcrossNodes(c, live))
+		}
 		spec := c.spec()
 		wanted := clusterOf(c.Name, spec, c.Metadata)
 		p.clusters[c.Name] = &wire.Cluster{Name: c.Name, ClusterSpec: spec}
@@ -37,6 +40,15 @@ func (p *planner) planClusters() {
 			p.create(e, nil, wanted.create)
 		}
 	}
+}
+
+// isAcrossNodes decides for an entry without across_nodes. An existing cluster stays as it is.
+func (p *planner) isAcrossNodes(c cluster, live map[wire.ClusterName]wire.Cluster) bool {
+	if old, exists := live[c.Name]; exists {
+		return old.AcrossNodes
+	}
+	spec := c.spec()
+	return spec.GoesAcrossNodes(p.live.driver, p.live.members)
 }
 
 // checkNode checks the node of a new cluster.
@@ -65,7 +77,10 @@ func checkSameNode(old, node wire.NodeName) error {
 }
 
 func (c cluster) create(ctx context.Context, api *client.Client) error {
-	created, err := api.CreateCluster(ctx, wire.CreateCluster{Name: c.Name, ClusterSpec: c.spec(), Metadata: c.Metadata}, 0)
+	request := wire.CreateCluster{Name: c.Name, ClusterSpec: c.spec(), Metadata: c.Metadata}
+	request.NotAcrossNodes = !request.AcrossNodes // the plan has chosen
+
+	created, err := api.CreateCluster(ctx, request, 0)
 	if err == nil && c.MaxMemory != nil && created.MaxMemory != *c.MaxMemory { // at creation, 0 selects the default
 		_, err = api.UpdateCluster(ctx, c.Name, wire.UpdateCluster{MaxMemory: c.MaxMemory}, 0)
 	}
@@ -89,6 +104,10 @@ func (p *planner) updateCluster(e entry, old wire.Cluster, wanted cluster) {
 	}
 	if u.TLS = nil; slices.Contains(fields, "tls") {
 		u.TLS = new(wanted.TLS != nil)
+	}
+	u.RecreateEmpty = nil
+	if slices.Contains(fields, "recreate_empty") {
+		u.RecreateEmpty = new(wanted.RecreateEmpty != nil)
 	}
 	if u.Metadata = nil; slices.Contains(fields, "metadata") {
 		u.Metadata = orEmpty(wanted.Metadata)

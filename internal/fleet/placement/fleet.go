@@ -19,6 +19,17 @@ func StaysOnNode(c *wire.Cluster, nodeBound bool) bool {
 	return !c.AcrossNodes && (nodeBound || c.Node != "")
 }
 
+// MayBeEmptied reports whether another node may, unasked, recreate a cluster that stays on its owner's
+// node. A cluster that has never had a master has nothing to lose.
+func MayBeEmptied(c *wire.Cluster, ownerIsEphemeral bool) bool {
+	if c.Node != "" || c.Backup {
+		return false
+	}
+
+	isNew := c.Status.Phase == wire.PhaseCreating && c.Status.Master == ""
+	return c.RecreateEmpty || ownerIsEphemeral || isNew
+}
+
 // fleet builds layouts from one view. They share their nodes, so that the plans of several tags
 // keep a node's limit together.
 type fleet struct {

@@ -56,10 +56,11 @@ func RemainingWork(st *wire.Status, name wire.NodeName) string {
 			return slices.Contains(m.Tags, c.NodeTag) && !slices.Contains(c.Placement, m.Name)
 		})
 		successor := others(func(m *wire.Member) bool { return slices.Contains(c.Placement, m.Name) })
-		switch ordinal := slices.Index(c.Placement, name); {
-		case ordinal >= 0 && spare:
+		_, master, hasMaster := c.Status.Master.SplitMember()
+		switch {
+		case slices.Contains(c.Placement, name) && spare:
 			parts = append(parts, "a member of cluster "+string(c.Name))
-		case ordinal >= 0 && successor && c.Status.Master == c.Name.Member(ordinal):
+		case successor && hasMaster && master < len(c.Placement) && c.Placement[master] == name:
 			parts = append(parts, "the master of cluster "+string(c.Name))
 		}
 	}

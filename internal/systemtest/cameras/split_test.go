@@ -27,7 +27,7 @@ func TestCamerasRunOnOneSideOfASplit(t *testing.T) {
 
 	worker.Framedb("node label node-2 site", 0)
 	for source, tag := range map[string]string{"shared": "site", "alone": "node-2"} {
-		worker.Framedb(fmt.Sprintf("cluster create %s --node-tag %s --replicas 1", source, tag), 0)
+		worker.Framedb(fmt.Sprintf("cluster create %s --node-tag %s --replicas 1 --recreate-empty", source, tag), 0)
 		worker.Framedb(fmt.Sprintf("source map %s --node-tag %s --groups --placed", source, tag), 0)
 		worker.Framedb(fmt.Sprintf("ingestion set %s --fps 2 --sizes 64x36 --camera %s", source, camera.URL()), 0)
 		worker.Framedb("consume --count 1 "+source, 0)

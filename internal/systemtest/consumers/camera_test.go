@@ -25,7 +25,7 @@ type networkCamera struct {
 func newNetworkCamera(t *testing.T) *networkCamera {
 	c := &networkCamera{fixture: newFixture(t, 3), t: t, server: videotest.NewCamera(t, videotest.Spec{Frames: 3000, FPS: 5}, ""), last: -1}
 	c.api = c.connect(t, "node-0:80", "node-1:80", "node-2:80")
-	_, err := c.api.CreateCluster(t.Context(), wire.CreateCluster{Name: "any", ClusterSpec: wire.ClusterSpec{NodeTag: "any", Replicas: 1, Quorum: 1}}, polltest.Timeout)
+	_, err := c.api.CreateCluster(t.Context(), wire.CreateCluster{Name: "any", ClusterSpec: wire.ClusterSpec{NodeTag: "any", Replicas: 1, Quorum: 1, RecreateEmpty: true}}, polltest.Timeout)
 	must(t, err)
 	_, err = c.api.CreateMapping(t.Context(), "gate", wire.CreateMapping{NodeTag: "any", Metadata: []byte(`{"groups":true,"sizes":["64x36"]}`)})
 	must(t, err)

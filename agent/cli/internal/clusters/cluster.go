@@ -108,6 +108,9 @@ func printDetails(s *command.Session, d *clusterDetails, sentinelErr error) {
 	if c.AcrossNodes {
 		t.Row("Across nodes", "on")
 	}
+	if c.RecreateEmpty {
+		t.Row("Recreate empty", "on")
+	}
 	t.Row("Memory", memoryLine(c))
 	t.Row("Backup", command.OnOff(c.Backup))
 	t.Row("Metrics", command.OnOff(c.EnableMetrics))

@@ -46,10 +46,11 @@ and is removed with it. A name that does not fit is shortened with a hash.`,
 	f.StringVar((*string)(&o.nodeTag), "node-tag", "", "run it on the node with this tag")
 	f.IntVar(&o.replicas, "replicas", 1, "number of Redis members, including the master")
 	f.IntVar(&o.quorum, "quorum", 0, "Sentinels that must agree that the master is down (default: a majority)")
-	f.BoolVar(&o.acrossNodes, "across-nodes", false, "put each member on a different node of the tag, so that the cluster survives the loss of one (3 members and --down-after 5s by default)")
+	f.BoolVar(&o.acrossNodes, "across-nodes", false, "put each member on a different node of the tag, so that the cluster survives the loss of one (3 members and --down-after 5s by default). Outside Kubernetes, it is the default for 3 or more members if the tag has a node for each")
 	f.BoolVar(&o.eachNode, "each-node", false, "create one cluster on each live node of the tag, named NAME-NODE")
 	f.BoolVar(&o.metrics, "metrics", false, "export metrics of Redis")
 	f.BoolVar(&o.backup, "backup", false, "keep an append-only file on disk")
+	f.BoolVar(&o.recreateEmpty, "recreate-empty", false, "while its only node is down, let another node recreate it empty; for caches and cameras")
 	f.BoolVar(&o.tls, "tls", false, "require TLS on the TCP ports of Redis and Sentinel")
 	f.Var(&o.maxMemory, "max-memory", "memory limit of each member, such as 4GiB (default: a quarter of its node's memory, shared by the members there)")
 	f.StringVar(&o.policy, "max-memory-policy", "", "eviction policy of a full member: "+strings.Join(allowedMemoryPolicies(), ", ")+" (default noeviction: it refuses writes)")
@@ -94,6 +95,7 @@ func createCluster(ctx context.Context, s *command.Session, name wire.ClusterNam
 	}
 
 	request := wire.CreateCluster{Name: name, ClusterSpec: spec, Metadata: u.Metadata}
+	request.NotAcrossNodes = u.AcrossNodes != nil && !*u.AcrossNodes
 	if o.eachNode {
 		return createOnEachNode(ctx, s, request, o.wait)
 	}

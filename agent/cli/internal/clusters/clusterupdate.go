@@ -67,6 +67,7 @@ type updateOptions struct {
 	settings
 	metrics, backup   bool
 	tls               bool
+	recreateEmpty     bool
 	maxMemory         command.ByteSize
 	policy            string
 	downAfter, failTO time.Duration
@@ -107,6 +108,7 @@ parameter: members keep its current value until they restart.`,
 	f.StringSliceVar(&o.unset, "unset", nil, "parameters of redis.conf to stop managing")
 	f.BoolVar(&o.metrics, "metrics", false, "export metrics of Redis")
 	f.BoolVar(&o.backup, "backup", false, "keep an append-only file on disk")
+	f.BoolVar(&o.recreateEmpty, "recreate-empty", false, "while its only node is down, let another node recreate it empty; for caches and cameras")
 	f.BoolVar(&o.tls, "tls", false, "require TLS on the TCP ports of Redis and Sentinel; --tls=false switches it off")
 	f.Var(&o.maxMemory, "max-memory", "memory limit of each member, such as 4GiB; 0 for none")
 	f.StringVar(&o.policy, "max-memory-policy", "", "eviction policy of a full member: "+strings.Join(allowedMemoryPolicies(), ", "))
@@ -128,7 +130,7 @@ func (o *updateOptions) update(cmd *cobra.Command) (wire.UpdateCluster, error) {
 	downAfter, failTO, maxMemory := o.downAfter.Milliseconds(), o.failTO.Milliseconds(), int64(o.maxMemory)
 	for name, apply := range map[string]func(){
 		"metrics": func() { u.EnableMetrics = &o.metrics }, "backup": func() { u.Backup = &o.backup },
-		"tls":        func() { u.TLS = &o.tls },
+		"tls": func() { u.TLS = &o.tls }, "recreate-empty": func() { u.RecreateEmpty = &o.recreateEmpty },
 		"max-memory": func() { u.MaxMemory = &maxMemory }, "max-memory-policy": func() { u.MaxMemoryPolicy = &o.policy },
 		"down-after": func() { u.DownAfter = &downAfter }, "failover-timeout": func() { u.FailoverTimeout = &failTO },
 		"parallel-syncs": func() { u.ParallelSyncs = &o.parallelSyncs }, "metadata": func() { u.Metadata = json.RawMessage(o.metadata) },

@@ -25,7 +25,7 @@ func AddCommands(a *command.App, root *cobra.Command) {
 		{Group: "node", Use: "info NODE", Aliases: "show", Short: "Show a node, what its agent owns, and the instances on it",
 			Complete: a.CompleteFrom(1, command.NodeNames, nil), Run: command.ByName(describeNode, printNode)},
 		{Group: "node", Use: "remove NODE", Aliases: "rm", Short: "Remove a node that is permanently gone",
-			Long:     "The node is removed from Raft and the stored state. Its agent must have stopped;\nif it starts again, it registers again. Clusters with backup whose data is on the node\nare recreated empty on other nodes. Its clusters of cluster create --each-node are\nremoved, and their sources move as with cluster remove.",
+			Long:     "The node is removed from Raft and the stored state. Its agent must have stopped;\nif it starts again, it registers again. Clusters whose data is only on the node\nare recreated empty on other nodes. Its clusters of cluster create --each-node are\nremoved, and their sources move as with cluster remove.",
 			Complete: a.CompleteFrom(1, command.NodeNames, nil), Question: "Forget node %s, and give up the data of its clusters?", Run: command.ByName(api.RemoveNode, printForgotten)},
 
 		{Group: "raft", Use: "status", Short: "Show the leader, the voters and this agent's log index", Run: showRaft},

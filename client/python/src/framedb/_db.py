@@ -477,7 +477,8 @@ class FrameDB(BucketCalls, InstanceCalls, LinkCalls, CameraCalls):
         node_tag: str = "",
         replicas: int | None = None,
         quorum: int | None = None,
-        across_nodes: bool = False,
+        across_nodes: bool | None = None,
+        recreate_empty: bool = False,
         backup: bool = False,
         tls: bool = False,
         metrics: bool = False,
@@ -501,14 +502,14 @@ class FrameDB(BucketCalls, InstanceCalls, LinkCalls, CameraCalls):
 
         `each_node` creates NAME-NODE on each live node of the tag that lacks it, and returns the list of all.
 
-        Raises ConflictError if the name is taken.
+        Raises ConflictError if the name is taken, and UnavailableError if the cluster is not ready after `wait`.
         """
         from ._storage import clusters
 
         if replicas is None:
             replicas = 3 if across_nodes else 1
         options = {
-            "across_nodes": across_nodes,
+            "recreate_empty": recreate_empty,
             "backup": backup,
             "tls": tls,
             "enable_metrics": metrics,
@@ -528,6 +529,8 @@ class FrameDB(BucketCalls, InstanceCalls, LinkCalls, CameraCalls):
             "quorum": replicas // 2 + 1 if quorum is None else quorum,
             **{option: value for option, value in options.items() if value},
         }
+        if across_nodes is not None:
+            spec["across_nodes"] = across_nodes
 
         if each_node:
             return [_cluster(fields) for fields in clusters.create_on_each_node(self._client, spec, wait)]

@@ -7,7 +7,7 @@ import logging
 import re
 from typing import Any
 
-from .._errors import ConflictError, invalid
+from .._errors import ConflictError, error_from_json, invalid
 from .._transport.client import Backoff, Client, path
 from .copies import MEMBER_SUFFIX
 
@@ -30,8 +30,8 @@ def parse_size(field: str, size: str | int) -> int:
 
 
 def create(client: Client, spec: dict[str, Any], wait: float) -> Any:
-    """Create a cluster, and return its record when it is ready, or after `wait` seconds."""
-    query = {"wait": f"{round(wait * 1000)}ms"} if wait else {}
+    """Create a cluster, and return its record when it is ready. With a `wait` of 0, return it at once."""
+    query = {"wait": f"{round(wait * 1000)}ms"}
     return client.request("POST", path("clusters"), json_body=spec, query=query, wait=wait).json()
 
 
@@ -63,8 +63,12 @@ def create_on_each_node(client: Client, spec: dict[str, Any], wait: float) -> li
     backoff = Backoff(wait)
     while True:
         clusters = [cluster for cluster in client.request("GET", path("clusters")).json() if cluster["name"] in nodes]
-        if all(cluster["status"]["phase"] == "ready" for cluster in clusters) or not backoff.wait():
+        late = [cluster["name"] for cluster in clusters if cluster["status"]["phase"] != "ready"]
+        if not late or not wait:
             return clusters
+        if not backoff.wait():
+            message = f"{', '.join(late)}: not ready after {wait:g} s; the creation continues"
+            raise error_from_json({"code": "timeout", "message": message})
 
 
 def name_on_node(prefix: str, node: str) -> str:
