@@ -111,6 +111,30 @@ def test_dropped_file_is_stored(fs: FrameDBFileSystem, top: str, name: str) -> N
     assert unpacked(fs, f"{top}/{name}") == b"new"
 
 
+@pytest.mark.parametrize("name", ["binary", "binary.gz"])
+def test_file_is_not_stored_if_an_exception_drops_it(fs: FrameDBFileSystem, top: str, name: str) -> None:
+    path = f"{top}/{name}"
+    pickle.dump("old", OPENERS[name](fs, path))
+
+    with pytest.raises(TypeError):
+        pickle.dump([DATA[:200_000], sys.stdout], OPENERS[name](fs, path))
+    with pytest.raises(ZeroDivisionError):
+        (lambda: OPENERS[name](fs, path).write(bytes(1 // 0)))()
+    assert (pickle.loads(unpacked(fs, path)), sys.gettrace()) == ("old", None)
+
+
+def test_file_is_stored_if_the_end_of_a_generator_drops_it(fs: FrameDBFileSystem, top: str) -> None:
+    def write() -> Iterator[str]:
+        file = start(fs, f"{top}/binary")
+        yield file.mode
+
+    steps = write()
+    next(steps)
+    with pytest.raises(StopIteration):
+        next(steps)
+    assert fs.cat(f"{top}/binary") == b"new"
+
+
 @pytest.mark.parametrize("name", ["binary", "text", "buffered", "own.gz", "binary.gz", "text.bz2", "binary.zip"])
 def test_file_in_a_cycle_is_stored_whenever_it_is_collected(fs: FrameDBFileSystem, top: str, name: str) -> None:
     cycle = [start(fs, f"{top}/{name}")]

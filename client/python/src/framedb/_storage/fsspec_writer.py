@@ -7,6 +7,7 @@ import contextlib
 import gc
 import io
 import logging
+import sys
 import time
 import weakref
 from collections.abc import Callable, Iterator
@@ -16,6 +17,7 @@ from typing import Any
 from .._errors import NotFoundError
 from .._values import parse_time
 from .fsspec_errors import translated
+from .next_step import before_next_step
 from .object_values import ObjectInfo, as_bytes
 from .objects import Objects
 from .upload import Upload
@@ -123,7 +125,8 @@ class Writer(ObjectWriter):
         elif not self._abandon_if_interrupted():
             # The garbage collector may yet close a wrapper, which then writes its last bytes. It frees this new
             # object only after that.
-            self._last_step = _WhenFreed(partial(_finish_dropped, self._upload, self.path, self.mode))
+            finish = partial(_finish_dropped, self._upload, self.path, self.mode)
+            self._last_step = _WhenFreed(finish, is_garbage=self._reference() is None)
 
     def _abandon_if_interrupted(self) -> bool:
         if cause := self._interruption() or self._watch.uncaught():
@@ -136,11 +139,13 @@ class Writer(ObjectWriter):
 
 
 class _WhenFreed:
-    def __init__(self, call: Callable[[], None]) -> None:
-        self._call = call
+    """Makes a call once it is freed, with whether an exception has caused that."""
+
+    def __init__(self, call: Callable[[bool], None], is_garbage: bool) -> None:
+        self._call, self._is_garbage = call, is_garbage
 
     def __del__(self) -> None:
-        self._call()
+        before_next_step(None if self._is_garbage else sys._getframe().f_back, self._call)
 
 
 def _finish(upload: Upload | _CompressedUpload, path: str, mode: str) -> ObjectInfo:
@@ -149,8 +154,15 @@ def _finish(upload: Upload | _CompressedUpload, path: str, mode: str) -> ObjectI
         return upload.finish()
 
 
-def _finish_dropped(upload: Upload | _CompressedUpload, path: str, mode: str) -> None:
-    if not upload.is_over:
+def _finish_dropped(upload: Upload | _CompressedUpload, path: str, mode: str, has_failed: bool) -> None:
+    if upload.is_over:
+        return
+
+    if has_failed:
+        _log.warning("%r was not stored, because its file was dropped by an exception, and may be incomplete", path)
+        _unfinished.pop(upload, None)
+        upload.close()
+    else:
         with _logged(path):
             _finish(upload, path, mode)
 
