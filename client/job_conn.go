@@ -209,7 +209,9 @@ func (jc *jobConn) read() (*jobwire.Message, error) {
 		case jobwire.OpProgress:
 			jc.run.report(m.Progress)
 		case jobwire.OpChanged:
-			jc.run.warnOfChange(m.Kept)
+			if !jc.run.opts.KeepResults {
+				return &jobwire.Message{Op: jobwire.OpError, Error: jc.run.refusalOfChange(m.Kept)}, nil
+			}
 		case jobwire.OpRecall:
 			isReturned = jc.items.remove(m.ID)
 		case jobwire.OpRevoke:

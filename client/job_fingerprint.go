@@ -11,6 +11,7 @@ import (
 	"runtime"
 	"strings"
 
+	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/personal"
 	"github.com/framedb/framedb/internal/text/shell"
 )
@@ -81,11 +82,13 @@ func bodyAt(source []byte, line int) string {
 	}
 }
 
-// warnOfChange tells that the job has results from before a change of the function.
-func (r *jobRun) warnOfChange(kept int64) {
-	if !r.hasChanged.Swap(true) {
-		r.warn(fmt.Sprintf("the function has changed under the same version, and the results so far are kept (%d): "+
-			"to compute them again, give a new version, or run framedb job redo %s %s --all%s",
-			kept, shell.Quote(cmp.Or(r.job.source, string(r.job.bucket))), r.job.name, personal.AddrFlag(r.job.client.cfg.isPersonal())))
-	}
+// refusalOfChange returns the error of a run whose job has results from before a change of the function.
+func (r *jobRun) refusalOfChange(kept int64) *wire.Error {
+	job := r.job
+	redo := fmt.Sprintf("framedb job redo %s %s --all%s",
+		shell.Quote(cmp.Or(job.source, string(job.bucket))), job.name, personal.AddrFlag(job.client.cfg.isPersonal()))
+
+	return wire.InField("function", wire.Errorf(wire.CodeConflict,
+		"function has changed under the same version, which has results already (%d). "+
+			"To keep them, give --keep-results, or KeepResults in Go. To compute them again, give a new version, or run %s", kept, redo))
 }

@@ -49,13 +49,16 @@ type JobOptions struct {
 	// Limit, if not zero, makes a trial: the run processes at most this many objects, keeps their results, and
 	// returns with work left.
 	Limit int
-	// Fingerprint is any text that changes with the function, such as its prompt. If it has changed under the same
-	// Version, the run warns. By default, the function's own source serves, if the program finds that where it was built.
+	// Fingerprint is any text that changes with the function, such as its prompt. If the Version has results of
+	// another fingerprint, the run stops before its first call. By default, the function's own source serves, if the
+	// program finds that where it was built.
 	Fingerprint string
+	// KeepResults lets the run keep the results of another fingerprint, and process the other objects.
+	KeepResults bool
 	// Progress, if not nil, gets the counts of the whole job. Its calls do not overlap, and must not block.
 	Progress func(wire.JobProgress)
 	// Warn, if not nil, gets what a person should know at once: the first failure with its stack, with Follow
-	// also each further one, a change of the batches' size or of the function, the first refusal, a pattern
+	// also each further one, a change of the batches' size, the first refusal, a pattern
 	// without a match, and that the agent deletes its data when it stops.
 	// The client's Logger gets the same. Without either, slog's default logger gets the agent's warning. The calls
 	// of Warn do not overlap with each other or those of Progress, and must not block.
@@ -123,7 +126,8 @@ func (e *JobFailedError) Is(target error) bool { return target == ErrWorkerBroke
 // The summary is also valid beside an error.
 //
 // Errors: *JobFailedError, which may match ErrWorkerBroken; ErrConflict (the name is in use for another
-// folder, or the version is superseded); ErrNotFound (the folder has no objects); ErrInvalidArgument.
+// folder, the version is superseded, or the function has changed); ErrNotFound (the folder has no objects);
+// ErrInvalidArgument.
 func (j *Job) Run(ctx context.Context, opts JobOptions, f func(context.Context, *JobItem) (JobResult, error)) (JobSummary, error) {
 	return j.run(ctx, opts, 1, fingerprintOf(opts.Fingerprint, f), func(ctx context.Context, items []*JobItem) ([]JobResult, error) {
 		result, err := f(ctx, items[0])
@@ -194,7 +198,7 @@ type jobRun struct {
 	hangs       *jobHangs
 	stop        context.CancelFunc // makes all workers leave
 	// Each of these is true once its warning has been given.
-	wasRefused, hasChanged, hasHung atomic.Bool
+	wasRefused, hasHung atomic.Bool
 
 	// firstAgent is the first that has accepted a connection.
 	firstAgent atomic.Pointer[agent]

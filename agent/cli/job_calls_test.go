@@ -23,22 +23,22 @@ func testJobTrialAndRedo(fx jobFixture) {
 	for _, name := range []string{"a", "b", "c"} {
 		fx.put("corpus/trial/"+name, name)
 	}
-	run := func(script string, patterns ...string) {
+	run := func(script string, code int, patterns ...string) {
 		fx.Helper()
 		path := filepath.Join(fx.TempDir(), "ask.sh")
 		if err := os.WriteFile(path, []byte(script), 0o600); err != nil {
 			fx.Fatal(err)
 		}
-		fx.run("job run corpus/trial trial --limit 2 -j 3 -- sh "+path, 0, patterns...)
+		fx.run("job run corpus/trial trial --limit 2 -j 3 -- sh "+path, code, patterns...)
 	}
 
-	run("cat\n", `trial +2 +1 +0 +2`)
-	run("# a comment\ncat\n", `trial +3 +0 +0 +1`, "!has changed")
-	run("wc\n", `trial +3 +0 +0 +0`, `kept \(3\).*job redo corpus trial --all`)
+	run("cat\n", 0, `trial +2 +1 +0 +2`)
+	run("# a comment\ncat\n", 0, `trial +3 +0 +0 +1`, "!has changed")
+	run("wc\n", 4, `already \(3\).*--keep-results.*new version.*job redo corpus trial --all`)
 
 	fx.run("job redo corpus trial", 0, "0 results")
 	fx.run("job redo corpus trial trial/a --all", 2, "either keys or --all")
 	fx.run("job redo corpus trial trial/a trial/b", 0, "2 results")
 	fx.run("job redo corpus trial --all", 0, "1 result ")
-	run("wc\n", `trial +2 +1 +0 +2`, "!has changed")
+	run("wc\n", 0, `trial +2 +1 +0 +2`, "!has changed")
 }

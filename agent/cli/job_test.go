@@ -155,10 +155,10 @@ func testJobInput(fx jobFixture) {
 	const run = "job run corpus/in --include *.txt -j 2 "
 
 	fx.run(run+"size --content-type application/json -- wc -c", 0, `size +2 +0 +0 +2\n`)
-	fx.run(run+"size --exclude in/large.txt -- false", 0, `matches nothing: write "large.txt"`, `left out: 1 \.bin\n`)
+	fx.run(run+"size --exclude in/large.txt --keep-results -- false", 0, `matches nothing: write "large.txt"`, `left out: 1 \.bin\n`)
 	fx.run("job status corpus size", 0, `\nleft out: 1 \.bin\n`, "matches nothing")
-	fx.run(run+"size --kind image -- false", 3, "is of the kind image")
-	fx.run(run+"size -o json -- false", 0, `"done": 2`, `"stored": 0`)
+	fx.run(run+"size --kind image --keep-results -- false", 3, "is of the kind image")
+	fx.run(run+"size -o json --keep-results -- false", 0, `"done": 2`, `"stored": 0`)
 	fx.run("job results corpus size", 0, `^\{"key":"in/\$\(a\) b.txt","value":5\}\n\{"key":"in/large.txt","value":1100000\}\n$`)
 	fx.run("job status corpus size", 0, `corpus +size +in/ \*.txt +1 +2 +0 +0 `, `own node: 2 of 2 \(100 %\)`)
 
@@ -257,7 +257,7 @@ func testJobChanges(fx jobFixture) {
 	fx.put("corpus/old/a", "a")
 	fx.put("corpus/old/b", "b")
 	fx.run("job run corpus/old/ old -- cat", 0, "!\r", "!--version")
-	fx.run("job run corpus/old/ old -- wc", 0, "give a new --version")
+	fx.run("job run corpus/old/ old -- cat", 0, "give a new --version")
 	fx.run("job run corpus/old/ old --version 2 -- cat", 0)
 	fx.run("job run corpus/old/ old -- cat", 4, "job retry corpus old --version 1")
 	fx.run("job retry corpus old --version 1", 0, "has the version 1")

@@ -104,7 +104,7 @@ func testJobLimit(fx jobFixture) {
 		fx.Errorf("got %+v and %v after %d calls, want %+v after 6", sum, err, calls.Load(), want)
 	}
 
-	fx.opts.Limit = 1
+	fx.opts.Limit, fx.opts.KeepResults = 1, true
 	_, err = fx.Run(fx.Context(), fx.opts, func(context.Context, *client.JobItem) (client.JobResult, error) {
 		return client.JobResult{}, errors.New("typo")
 	})
@@ -145,24 +145,34 @@ func testJobSpare(fx jobFixture) {
 
 func testJobFingerprint(fx jobFixture) {
 	fx.fill(3)
-	run := func(fingerprint, wantWarning string, wantStored int64) {
+	run := func(fingerprint, wantRefusal string, wantStored int64) {
 		fx.Helper()
-		warnings := ""
-		fx.opts.Fingerprint, fx.opts.Warn = fingerprint, func(text string) { warnings += text }
+		fx.opts.Fingerprint = fingerprint
 
-		sum, err := fx.Run(fx.Context(), fx.opts, echo)
-		if err != nil || sum.Stored != wantStored || !strings.Contains(warnings, wantWarning) || (warnings == "") != (wantWarning == "") {
-			fx.Errorf("%s: got %+v, %v and %q, want %d stored and %q", fingerprint, sum, err, warnings, wantStored, wantWarning)
+		var calls atomic.Int64
+		sum, err := fx.Run(fx.Context(), fx.opts, func(ctx context.Context, item *client.JobItem) (client.JobResult, error) {
+			calls.Add(1)
+			return echo(ctx, item)
+		})
+
+		isAsWanted := err == nil
+		if wantRefusal != "" {
+			isAsWanted = errors.Is(err, wire.ErrConflict) && strings.Contains(err.Error(), wantRefusal)
+		}
+		if !isAsWanted || sum.Stored != wantStored || calls.Load() != wantStored {
+			fx.Errorf("%s: got %+v and %v after %d calls, want %d stored and %q", fingerprint, sum, err, calls.Load(), wantStored, wantRefusal)
 		}
 	}
 
 	run("first", "", 3)
 	_, err := fx.Redo(fx.Context(), objects.Key(fx.opts.Folder+"001"))
 	fx.must(err)
-	run("second", "kept (2)", 1)
+	run("second", "already (2)", 0)
+	fx.opts.KeepResults = true
+	run("second", "", 1)
 
-	fx.opts.Version = "2"
+	fx.opts.Version, fx.opts.KeepResults = "2", false
 	run("second", "", 3)
 	run("second", "", 0)
-	run("third", "kept (3)", 0)
+	run("third", "already (3)", 0)
 }

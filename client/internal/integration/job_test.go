@@ -119,7 +119,7 @@ func TestJob(t *testing.T) {
 		"EndsAtItsLimit":             testJobLimit,
 		"StopsIfAllWorkersHang":      testJobHang,
 		"SparesWorkersForOthers":     testJobSpare,
-		"WarnsOfAChangedFunction":    testJobFingerprint,
+		"RefusesAChangedFunction":    testJobFingerprint,
 		"ShowsAStreamAsInWork":       testJobStreamInWork,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -328,6 +328,7 @@ func testJobCancel(fx jobFixture) {
 func testJobRecall(fx jobFixture) {
 	fx.put("a", "a")
 	fx.put("b", "b")
+	fx.opts.KeepResults = true
 
 	shared, ended := make(chan struct{}), make(chan error, 1)
 	_, err := fx.Run(fx.Context(), fx.opts, func(ctx context.Context, item *client.JobItem) (client.JobResult, error) {

@@ -213,7 +213,7 @@ def work_until_killed(addr: str, place: list[Any], function: list[Any], last_cal
         if count == last_call:
             os.kill(os.getpid(), signal)
 
-    open_jobs(framedb.connect(addr), *place)[function[0]].run(Function(*function, before_call))
+    open_jobs(framedb.connect(addr), *place)[function[0]].run(Function(*function, before_call), keep_results=True)
 
 
 if __name__ == "__main__":

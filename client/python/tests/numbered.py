@@ -55,7 +55,7 @@ class Numbered:
             self.folder.put({f"{n:03}.mp4": video for n in range(0, count, each)})
 
     def run(self, function: Any, **options: Any) -> framedb.JobCounts:
-        return self.job.run(function, **self._run_options, **options)
+        return self.job.run(function, keep_results=True, **self._run_options, **options)
 
     def answers(self) -> list[int]:
         return [row["n"] for row in self.job.table(partial=True).to_pylist()]

@@ -397,7 +397,7 @@ def waiting_run(job: framedb.Job, key: str) -> Iterator[Future[framedb.JobCounts
         return words(item)
 
     with ThreadPoolExecutor() as threads:
-        run = threads.submit(job.run, wait)
+        run = threads.submit(job.run, wait, keep_results=True)
         try:
             eventually(called.is_set, "the call has not begun")
             yield run
@@ -442,7 +442,7 @@ def test_chain_of_another_program_fails_no_input_of_a_shared_job(lake: Lake, she
     with waiting_run(db.job(url, "words"), "00") as wide:
         shell(profile("narrow", lake.issue("nothing")), AWS_PROFILE="narrow")
         with pytest.raises(framedb.PermissionDeniedError, match=r"s3:GetObject.*Another program can read it"):
-            db.job(url, "words").run(words)
+            db.job(url, "words").run(words, keep_results=True)
     assert wide.result() == framedb.JobCounts(done=40, stored=40)
 
 
@@ -453,7 +453,7 @@ def test_chain_of_a_later_program_retries_what_was_refused(lake: Lake, shell: Sh
 
     with ThreadPoolExecutor() as threads, waiting_run(db.job(url, "words"), "b"):
         eventually(lambda: wide.status().failed == 1, "the refused object has not failed")
-        run = threads.submit(wide.run, words)
+        run = threads.submit(wide.run, words, keep_results=True)
         eventually(lambda: wide.status().done == 1, "the refused object is not tried again")
     assert run.result().done == 2
 

@@ -62,7 +62,7 @@ def test_new_directory_warns_that_it_is_refilled(handle: Handle, first: str, tmp
     assert all(words in warning for words in ("is new", "version="))
 
 
-@pytest.mark.parametrize("use", [authors, lambda job: job.run(model("late"))], ids=["reader", "run"])
+@pytest.mark.parametrize("use", [authors, lambda job: job.run(model("late"), keep_results=True)], ids=["reader", "run"])
 @pytest.mark.parametrize(("own", "wanted"), [("older", "cluster"), ("newer", "laptop"), (None, "laptop")])
 def test_directory_replaces_only_an_older_result_from_checkpoints(
     db: framedb.FrameDB, handle: Handle, inputs: Numbered, own: str, wanted: str, use: Any, tmp_path: Path, caplog: Any
@@ -107,7 +107,7 @@ def test_directory_keeps_its_answers_beside_a_pruned_result(handle: Handle, inpu
     handle(None).run(model("laptop"))
     inputs.folder.delete_saved_answers()
 
-    handle("back").run(model("laptop"))
+    handle("back").run(model("laptop"), keep_results=True)
     forget(handle("back"))
     assert (authors(handle("back")), caplog.text.count("have different answers")) == ({"cluster"}, 1)
 
@@ -121,7 +121,7 @@ def test_reader_refuses_a_version_that_only_the_directory_has(handle: Handle) ->
         authors(handle("a", version="2"))
     assert authors(handle("a")) == {"first"}
 
-    handle("a", version="2").run(model("late"))
+    handle("a", version="2").run(model("late"), keep_results=True)
     assert authors(handle("a", version="2")) == {"second"}
 
 

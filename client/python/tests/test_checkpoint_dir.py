@@ -53,7 +53,7 @@ def calls_of(job: framedb.Job, function: Callable[[Any], Any] = text, **options:
         calls.append(None)
         return function(item)
 
-    job.run(counted, **options)
+    job.run(counted, keep_results=True, **options)
     return len(calls)
 
 
@@ -192,7 +192,7 @@ def test_redo_of_all_files_spares_the_answers_that_none_can_take(folder: Folder,
     assert calls_of(job) == 0
 
 
-def test_checkpoints_of_another_function_warn(
+def test_checkpoints_of_another_function_stop_a_run(
     folder: Folder, job: framedb.Job, caplog: pytest.LogCaptureFixture
 ) -> None:
     def ask(prompt: str, _: Any) -> str:
@@ -202,9 +202,11 @@ def test_checkpoints_of_another_function_warn(
     job.run(functools.partial(ask, "old"), limit=1)
     forget(job)
 
-    assert job.run(functools.partial(ask, "new"), limit=1).stored == 2
+    with pytest.raises(framedb.ConflictError, match=r"\(1\): it differs in prompt"):
+        job.run(functools.partial(ask, "new"))
+    assert job.run(functools.partial(ask, "new"), limit=1, keep_results=True).stored == 2
     job.table()
-    assert all(words in caplog.text for words in ("kept (1): it differs in prompt", "several functions"))
+    assert "several functions" in caplog.text
 
 
 def test_checkpoint_is_not_made_of_a_file_that_changes_during_its_call(

@@ -70,7 +70,7 @@ def test_missing_inputs_leave_out_the_files_of_another_folder(handle: Handle, ki
     if kind == "rows":
         (tmp_path / "train/b.csv").write_text("image,size\n4.jpg,1\n")
     test.run(lambda _: {"of": "test"})
-    train.run(lambda _: {"of": "train"})
+    train.run(lambda _: {"of": "train"}, keep_results=True)
 
     (file,) = (tmp_path / "test").iterdir()
     file.unlink()

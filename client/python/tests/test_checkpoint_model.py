@@ -226,7 +226,7 @@ class Model:
         return VersionFolder(str(self.directories[0][0]), step, self.versions[step])
 
     def run_step(self, step: str, before_call: Callable[[int], None] = lambda _: None, **options: Any) -> None:
-        self.job(step).run(Function(*self.next_function(step), before_call), **options)
+        self.job(step).run(Function(*self.next_function(step), before_call), keep_results=True, **options)
 
     def run_chain(self) -> None:
         contents = self.first_contents()
@@ -235,7 +235,9 @@ class Model:
             function = Function(*arguments, lambda _: None)
             before = held_answers(self.version_folder(step))
             with mock.patch.object(VersionFolder, "warn_of_difference") as warn:
-                self.job(step).run(function, **self.random.choice([{}, {}, {"batch": 2}, {"prefetch": False}]))
+                self.job(step).run(
+                    function, keep_results=True, **self.random.choice([{}, {}, {"batch": 2}, {"prefetch": False}])
+                )
 
             inputs, contents = self.read(step, contents)
             assert contents.keys() == inputs.keys(), "a run has left an input"

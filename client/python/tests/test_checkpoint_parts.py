@@ -348,17 +348,20 @@ def test_split_rows_and_their_inputs_follow_a_renamed_table(project: Project) ->
     assert judge.table()["value"].to_pylist() == ["z0", "z1", "y0", "y1", "x0", "x1"]
 
 
-def test_parts_of_another_function_warn_until_their_redo(any_parts: Project, caplog: pytest.LogCaptureFixture) -> None:
+def test_parts_of_another_function_stop_a_run_until_their_redo(any_parts: Project) -> None:
     def ask(prompt: str, _: Any) -> str:
         return prompt
 
     job = any_parts.job()
     job.run(functools.partial(ask, "old"))
-    for _ in range(2):
-        forget(job)
+    forget(job)
+    with pytest.raises(framedb.ConflictError, match="it differs in prompt"):
         job.run(functools.partial(ask, "new"))
-        assert caplog.text.count("it differs in prompt") == 1
-        job.redo(all=True)
+
+    job.run(functools.partial(ask, "new"), keep_results=True)
+    job.redo(all=True)
+    forget(job)
+    job.run(functools.partial(ask, "new"))
 
 
 @pytest.mark.parametrize("has_frames", [False, True])

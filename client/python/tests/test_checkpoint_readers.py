@@ -156,7 +156,7 @@ def test_reader_waits_for_no_worker(folder: Folder, handle: Handle) -> None:
     handle().run(text, limit=1)
 
     with ThreadPoolExecutor() as pool:
-        running = pool.submit(handle().run, lambda _: began.set() or may_end.wait(120))
+        running = pool.submit(handle().run, lambda _: began.set() or may_end.wait(120), keep_results=True)
         assert began.wait(120)
         found = values(handle())
         may_end.set()

@@ -69,7 +69,7 @@ def test_redo_reaches_a_worker_that_follows(handle: Handle, inputs: Numbered, ro
     handle().run(answer)
     eventually(lambda: not handle().status().workers, "the worker does not leave")
     inputs._job_options["checkpoint_dir"] = str(root)
-    inputs.start("run(lambda _: {'n': 7}, follow=True)")
+    inputs.start("run(lambda _: {'n': 7}, follow=True, keep_results=True)")
     eventually(lambda: handle().status().workers, "the worker does not start")
 
     handle().redo(all=True)

@@ -52,7 +52,7 @@ def test_directory_imports_no_differing_row_of_other_fields(
     forget(job)
     open_job(laptop, table, None, "text").run(model(author), limit=limit)
 
-    job.run(model("late"))
+    job.run(model("late"), keep_results=True)
     forget(job)
     assert (authors(job), caplog.text.count("have different answers")) == ({"cluster"}, warnings)
 
@@ -64,12 +64,12 @@ def test_moved_project_with_added_fields_warns_only_of_another_function(
 ) -> None:
     open_job(laptop, table, "own", None).run(model("first"))
     table.write_text(TABLE + "cat,4\n")
-    open_job(laptop, table, "own", "text").run(model(second))
+    open_job(laptop, table, "own", "text").run(model(second), keep_results=True)
 
     moved = table.parent.rename(table.parent.with_name("moved")) / table.name
     job = open_job(laptop, moved, "own", "text")
     if runs_again:
-        job.run(model(second))
+        job.run(model(second), keep_results=True)
 
     assert authors(job) == {"first", second}
     mixtures = [message for message in caplog.messages if "several functions" in message]

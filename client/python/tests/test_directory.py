@@ -254,7 +254,9 @@ def test_directory_is_scanned_for_its_readers(caplog: pytest.LogCaptureFixture) 
 
         for name in "ac":
             Path("pets", name).unlink()
-        assert (reader.export("all.csv"), Path("all.csv").read_text().count("cat")) == (0, 3)
+        with pytest.raises(framedb.ConflictError, match="left unchanged"):
+            reader.export("all.csv")
+        assert Path("all.csv").read_text().count("cat") == 3
         assert reader.export("again.csv", missing_inputs=True) == 3
 
 

@@ -112,7 +112,7 @@ def test_video_without_resume_ignores_saved_frames_and_fails_whole(db: framedb.F
     job, calls = db.job(inputs.folder.path, inputs.folder.name, fps=0, resume=False), []
 
     with pytest.raises(framedb.JobFailedError, match="ZeroDivisionError"):
-        job.run(lambda frame: calls.append(frame.number) or {"n": 1 / (frame.number - 2)})
+        job.run(lambda frame: calls.append(frame.number) or {"n": 1 / (frame.number - 2)}, keep_results=True)
     assert calls == [0, 1, 2] * 3
 
     with pytest.raises(framedb.InvalidArgumentError, match="give fps too"):

@@ -27,8 +27,8 @@ def test_job_processes_only_what_has_no_result(folder: Folder) -> None:
     assert job.run(lambda item: item.text().upper()) == JobCounts(done=2, stored=2)
 
     folder.put({"a": b"one", "b": b"changed", "c": b"new"})
-    assert job.run(lambda item: item.text()) == JobCounts(done=3, stored=2)
-    assert job.run(lambda item: 1 / 0) == JobCounts(done=3)
+    assert job.run(lambda item: item.text(), keep_results=True) == JobCounts(done=3, stored=2)
+    assert job.run(lambda item: 1 / 0, keep_results=True) == JobCounts(done=3)
     assert list(job.results()) == [(f"{folder.name}/{k}", v) for k, v in [("a", "ONE"), ("b", "changed"), ("c", "new")]]
 
 

@@ -199,27 +199,22 @@ def test_hanging_threads_stop_the_worker_with_the_cause(folder: Folder) -> None:
         released.set()
 
 
-def test_changed_function_warns_until_its_results_are_redone(folder: Folder, caplog: pytest.LogCaptureFixture) -> None:
+def test_changed_function_is_refused_until_its_results_are_redone(folder: Folder) -> None:
     def old(item: JobItem) -> int:
         return 1
 
     def new(item: JobItem) -> int:
         return 2
 
-    def warnings(function: Any) -> list[str]:
-        caplog.clear()
-        folder.job.run(function, workers=3)
-        return [message for message in caplog.messages if "has changed" in message]
-
     folder.fill(3)
-    assert warnings(old) + warnings(old) == []
+    assert [folder.job.run(old, workers=3).stored for _ in range(2)] == [3, 0]
     for _ in range(2):
-        (warning,) = warnings(new)
-        assert all(part in warning for part in ("kept (3)", "version=", "job.redo(all=True)"))
+        with pytest.raises(framedb.ConflictError, match=r"\(3\).*version=.*job.redo\(all=True\).*keep_results=True"):
+            folder.job.run(new, workers=3)
     assert set(folder.results().values()) == {1}
 
     assert folder.job.redo(all=True) == 3
-    assert warnings(new) + warnings(new) == []
+    assert [folder.job.run(new, workers=3).stored for _ in range(2)] == [3, 0]
     assert set(folder.results().values()) == {2}
 
 
@@ -264,19 +259,22 @@ def test_redo_replaces_only_the_given_results(folder: Folder) -> None:
     assert list(folder.results()) == ["000", "003"]
 
     answer[0] = "new"
-    assert folder.job.run(lambda item: answer[0]) == JobCounts(done=4, stored=2)
+    assert folder.job.run(lambda item: answer[0], keep_results=True) == JobCounts(done=4, stored=2)
     assert list(folder.results().values()) == ["old", "new", "new", "old"]
 
 
-def test_reading_another_version_warns(db: framedb.FrameDB, folder: Folder, caplog: pytest.LogCaptureFixture) -> None:
+def test_reading_another_version_is_refused(
+    db: framedb.FrameDB, folder: Folder, caplog: pytest.LogCaptureFixture
+) -> None:
     folder.fill(1)
     small, large = (db.job(folder.path, folder.name, version=name) for name in ("small", "large"))
     small.run(lambda item: 1)
     large.run(lambda item: 2)
 
     assert (len(large.table()), len(folder.results()), caplog.messages) == (1, 1, [])
-    assert small.table()["value"].to_pylist() == [2]
-    assert "version large, so these are not the results of small: two models need two job names" in caplog.text
+    for read in small.table, lambda: list(small.results()):
+        with pytest.raises(framedb.ConflictError, match=r"version large, and not small.*two job names"):
+            read()
 
 
 @pytest.mark.parametrize("size", [10, 200_000])

@@ -53,7 +53,7 @@ def test_exception_fails_only_its_object_and_a_later_run_mends_it(folder: Folder
     bad = min(error.failures, key=lambda failure: failure.key)
     assert bad.traceback.splitlines()[1].endswith("in function")
     assert bad in folder.job.status().failures
-    assert folder.job.run(lambda item: 1) == JobCounts(done=3, stored=2)
+    assert folder.job.run(lambda item: 1, keep_results=True) == JobCounts(done=3, stored=2)
 
 
 def test_broken_worker_stops_with_the_traceback(folder: Folder) -> None:
@@ -429,7 +429,7 @@ def test_results_list_again_if_a_large_one_is_replaced(folder: Folder) -> None:
     next(results)
 
     folder.put({"001": b"new"})
-    folder.job.run(lambda item: LARGE + b"new")
+    folder.job.run(lambda item: LARGE + b"new", keep_results=True)
     assert [len(value) for _, value in results] == [len(LARGE) + 3]
 
 

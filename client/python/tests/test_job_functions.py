@@ -156,21 +156,28 @@ def ask(prompt: str, _: Any) -> dict[str, str]:
 
 
 @pytest.mark.parametrize("rows", [False, True])
-def test_function_that_is_edited_after_a_trial_warns(
+def test_function_that_is_edited_after_a_trial_is_refused(
     db: framedb.FrameDB, folder: Folder, caplog: pytest.LogCaptureFixture, tmp_path: Path, rows: Any
 ) -> None:
     def function(prompt: str, _: Any) -> dict[str, str]:
-        logged.append(caplog.text)
+        calls.append(prompt)
         return {"answer": prompt}
 
-    logged: list[str] = []
+    calls: list[str] = []
     lines = {f"{i}.jsonl": json.dumps({"n": i}).encode() for i in range(4)}
     folder.put({"a.jsonl": b"\n".join(lines.values())} if rows else lines)
     job = db.job(folder.path, folder.name, rows=rows)
 
     job.run(functools.partial(function, "old"), limit=1)
-    job.run(functools.partial(function, "new"))
-    assert all(words in logged[1] for words in ("differs in prompt", "kept (1)", "version=", "redo"))
+    for workers in (1, 3):
+        with pytest.raises(framedb.ConflictError, match=r"\(1\): it differs in prompt.*version=.*redo.*keep_results"):
+            job.run(functools.partial(function, "new"), workers=workers)
+    assert calls == ["old"]
+
+    job.run(functools.partial(function, "new"), keep_results=True)
+    assert calls == ["old", "new", "new", "new"]
+    with pytest.raises(framedb.ConflictError, match=r"\(\d\): it differs"):  # also with nothing left to do
+        job.run(functools.partial(function, "corrected"))
 
     for read in job.table, lambda: list(job.results()), functools.partial(job.export, tmp_path / "a.csv"):
         caplog.clear()

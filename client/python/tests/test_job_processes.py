@@ -46,7 +46,7 @@ def test_killed_worker_is_replaced_and_only_its_item_is_blamed(folder: Folder) -
     worker.kill()
 
     assert len(eventually(lambda: failures(folder), "no crash is counted")) == 1
-    assert folder.job.run(lambda item: item.text()).stored == 4
+    assert folder.job.run(lambda item: item.text(), keep_results=True).stored == 4
     assert folder.results() == texts
 
 
@@ -59,7 +59,7 @@ def test_object_that_kills_its_batches_is_found_and_waits_for_a_retry(folder: Fo
 
     (failure,) = folder.job.status().failures
     assert (failure.key, failure.crashes, len(folder.results())) == (f"{folder.name}/001", 3, 3)
-    assert (folder.job.retry(), folder.job.run(lambda item: True).done) == (1, 4)
+    assert (folder.job.retry(), folder.job.run(lambda item: True, keep_results=True).done) == (1, 4)
 
 
 @pytest.mark.slow

@@ -27,7 +27,7 @@ def test_quick_worker_that_is_killed_repeats_no_call(folder: Folder) -> None:
     eventually(lambda: not folder.job.status().workers, "the job still has a worker")
 
     called: list[str] = []
-    folder.job.run(lambda item: called.append(item.text()) or item.text())
+    folder.job.run(lambda item: called.append(item.text()) or item.text(), keep_results=True)
     assert (sorted(called), folder.results()) == (list(texts)[100:], texts)
 
 

@@ -22,14 +22,19 @@ from framedb._jobs.readers.export_files import export_files
 
 @pytest.mark.parametrize("format", FORMATS)
 def test_export_without_rows_replaces_a_file_only_if_the_job_is_complete(
-    format: str, folder: Folder, tmp_path: Path, caplog: pytest.LogCaptureFixture
+    format: str, folder: Folder, tmp_path: Path
 ) -> None:
     path = tmp_path / f"out.{format}"
 
     def is_kept() -> bool:
         path.write_text("former")
-        assert folder.job.export(path) == 0
-        return path.read_bytes() == b"former"
+        try:
+            assert folder.job.export(path) == 0
+        except framedb.ConflictError:
+            return path.read_bytes() == b"former"
+
+        assert path.read_bytes() != b"former"
+        return False
 
     folder.fill(1)
     folder.job.run(lambda item: [])
@@ -42,7 +47,6 @@ def test_export_without_rows_replaces_a_file_only_if_the_job_is_complete(
     for name in ("000", "left"):
         folder.objects.delete(f"{folder.name}/{name}")
     assert is_kept()
-    assert caplog.text.count("is left unchanged") == 2
 
 
 def test_export_names_the_option_for_its_apostrophes(

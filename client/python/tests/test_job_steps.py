@@ -54,7 +54,7 @@ def test_later_step_depends_on_its_source_only_if_it_has_read_it(db: framedb.Fra
     ]
 
     by_folder = db.job(f"jobs/results/{folder.name}/", f"{folder.name}-text")
-    assert by_folder.run(not_called) == JobCounts(done=1)
+    assert by_folder.run(not_called, keep_results=True) == JobCounts(done=1)
     assert by_folder.sample(1)[0].source.text() == "5 mg"
 
 
@@ -109,8 +109,8 @@ def test_touched_files_cost_no_call(folder: Folder, tmp_path: Path) -> None:
 
     for file in tmp_path.iterdir():
         os.utime(file, (2e8, 2e8))
-    assert folder.job.run(not_called, workers=4) == JobCounts(done=3, reused=3)
-    assert folder.job.run(not_called) == JobCounts(done=3)
+    assert folder.job.run(not_called, workers=4, keep_results=True) == JobCounts(done=3, reused=3)
+    assert folder.job.run(not_called, keep_results=True) == JobCounts(done=3)
 
 
 def test_steps_on_a_directory_have_the_keys_of_its_files(db: framedb.FrameDB, tmp_path: Path) -> None:

@@ -43,7 +43,7 @@ class Table:
 
     def run(self, **options: Any) -> list[int]:
         """Return the number of the call that has answered each row."""
-        self.job(**options).run(self.ask)
+        self.job(**options).run(self.ask, keep_results=True)
         return [row["value"]["call"] for row in self.folder.results()["a.jsonl"]]
 
     def saved(self) -> list[dict[str, Any]]:
@@ -215,7 +215,7 @@ def test_fields_that_are_added_after_the_warning_repeat_no_call(
 
     table.put("baa", id="321", new="xyz")
     with pytest.raises(KeyboardInterrupt):
-        table.job().run(interrupt)
+        table.job().run(interrupt, keep_results=True)
     assert all(words in logged[0] for words in ("other columns than before (['new'])", "fields="))
     assert table.run(fields=["text"]) == [3, 2, 1]
 

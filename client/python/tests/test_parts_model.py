@@ -61,9 +61,9 @@ def function(part):
 
 options = {"workers": workers, "prepare": rng.choice([None, lambda part: part])}
 if kind == "rows":
-    framedb.job("model/rows/", kind, rows=True).run(function, **options)
+    framedb.job("model/rows/", kind, rows=True).run(function, keep_results=True, **options)
 else:
-    framedb.job("model/videos/", kind, fps=0).run(function, ordered=seed % 2 == 0, **options)
+    framedb.job("model/videos/", kind, fps=0).run(function, ordered=seed % 2 == 0, keep_results=True, **options)
 """
 
 

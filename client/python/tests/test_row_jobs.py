@@ -60,7 +60,7 @@ class Model:
 
 
 def calls_of(job: framedb.RowJob, **options: Any) -> list[Any]:
-    job.run(model := Model(), **options)
+    job.run(model := Model(), keep_results=True, **options)
     return model.calls
 
 
@@ -124,7 +124,7 @@ def test_bad_row_fails_alone(
     assert job.export(tmp_path / "a.csv", partial=True) == 2
 
     with pytest.raises(framedb.JobFailedError, match="line 4"):
-        job.run(model := Model())
+        job.run(model := Model(), keep_results=True)
     assert model.calls == [1]
 
     put(folder, range(4))
@@ -349,7 +349,7 @@ def test_later_step_takes_the_good_rows_of_a_failed_object(
     with pytest.raises(framedb.NotFoundError):
         db.job(job, f"{folder.name}-whole").run(print)
 
-    job.run(Model())
+    job.run(Model(), keep_results=True)
     step.run(second)
     assert (calls, answers(step)) == (list("acb"), list("ABC"))
 
@@ -439,7 +439,7 @@ def test_stretch_of_bad_rows_is_no_outage(folder: Folder, job: framedb.RowJob) -
     for good in [*range(10), *range(50, 200)], [49]:  # no call succeeds before the last one of the second run
         model = Model(lambda prompt, good=good: prompt not in good)
         with pytest.raises(framedb.JobFailedError, match=r"(40|39) rows have failed: row 1") as failed:
-            job.run(model, max_outage=3600)
+            job.run(model, max_outage=3600, keep_results=True)
         assert not isinstance(failed.value, framedb.WorkerBroken)
         assert sorted(filter(good.__contains__, model.calls)) == good
 

@@ -101,7 +101,7 @@ def test_numbers_of_format_9_name_no_other_row(table: Table, folder: Folder, las
         job.redo([(key, 2)])
 
     folder.put({"a.csv": text + b"\n"})
-    job.run(lambda row: 1 / 0, errors="warn")
+    job.run(lambda row: 1 / 0, errors="warn", keep_results=True)
     assert (judged()[:3], job.redo([(key, 2)])) == (["Aa", "Bb", "Cc"], 1)
 
 
@@ -433,9 +433,9 @@ def test_failures_have_every_row_with_its_latest_cause(table: Table, fields: str
     assert all("in upper" in failure.traceback for failure in failures)
     assert job.status().parts == framedb.JobParts("rows", 51, 0, 50)
 
-    job.run(lambda row: 1 / (row["text"] != "bad 3"), errors="warn")
+    job.run(lambda row: 1 / (row["text"] != "bad 3"), errors="warn", keep_results=True)
     assert [(f.row, f.message) for f in job.failures()] == [(3, "ZeroDivisionError: division by zero")]
-    job.run(lambda row: 1)
+    job.run(lambda row: 1, keep_results=True)
     assert not list(job.failures())
 
 

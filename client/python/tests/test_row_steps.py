@@ -41,7 +41,7 @@ def cells(job: framedb.RowJob, column: str = "prompt", **options: Any) -> list[t
 def judged(job: framedb.RowJob, **options: Any) -> list[str]:
     """Run a step that returns its row's first prompt, and return those of its calls."""
     calls = []
-    job.run(lambda row: calls.append(row.input["prompt"]) or row.input, **options)
+    job.run(lambda row: calls.append(row.input["prompt"]) or row.input, keep_results=True, **options)
     return sorted(calls)
 
 

@@ -103,7 +103,7 @@ def test_frame_that_fails_fails_alone(db: framedb.FrameDB, folder: Folder, tmp_p
     assert job.table(partial=True)["n"].to_pylist() == [0, 2, 3]
 
     bad, calls = -1, []
-    job.run(function)
+    job.run(function, keep_results=True)
     assert (calls, job.table()["n"].to_pylist()) == ([(1, True)], [0, 1, 2, 3])
 
 
@@ -113,7 +113,7 @@ def test_replaced_video_begins_again(db: framedb.FrameDB, folder: Folder, tmp_pa
     job.run(lambda _: {"video": "short"}, limit=1)
 
     folder.put({"v.mp4": make(tmp_path / "long.mp4").read_bytes()})
-    job.run(lambda _: {"video": "long"})
+    job.run(lambda _: {"video": "long"}, keep_results=True)
     assert job.table()["video"].to_pylist() == ["long", "long"]
 
 
@@ -379,14 +379,14 @@ def test_recording_job_fills_what_a_killed_stage_has_missed(
     """)
     assert worker.wait(120) == -9, worker.communicate()
     job = db.recording(source).job(name, fps=1)
-    assert job.run(lambda frame: {"by": type(frame).__name__}, fill=True).done == 12
+    assert job.run(lambda frame: {"by": type(frame).__name__}, fill=True, keep_results=True).done == 12
 
     with results.results(start, start + 120) as found:
         got = [(round(result.time - start, 3), result.meta["by"]) for result in found]
     assert (got, found.gaps) == ([(n, "JobFrame" if 20 <= n < 90 else "Frame") for n in range(120)], [])
     assert len(list(job.results())) == 7
 
-    assert job.run(lambda frame: None).stored == 5  # without fill, the skipped segments are work
+    assert job.run(lambda frame: None, keep_results=True).stored == 5  # without fill, the skipped segments are work
     agent.run("recording", "stop", "--stage", name)
     remove_groups(agent, f"after-{name}", name)
 

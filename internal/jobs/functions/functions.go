@@ -1,5 +1,5 @@
-// Package functions compares the functions that have computed a job's results. It is pure. A difference only
-// causes a warning, because a computed value such as a run's ID looks like a constant.
+// Package functions compares the functions that have computed a job's results. It is pure. The worker decides
+// what follows from a difference, because a computed value such as a run's ID looks like a constant.
 package functions
 
 import (

@@ -130,6 +130,6 @@ func TestJobResultsWarnOfSeveralFunctions(t *testing.T) {
 	}
 
 	a.Framedb("job run corpus/files/ mixed --limit 1 -- cat", 0)
-	a.Framedb("job run corpus/files/ mixed -- wc", 0)
+	a.Framedb("job run corpus/files/ mixed --keep-results -- wc", 0)
 	wantOutput(a, "job results corpus mixed", "warning: the results come from several functions")
 }

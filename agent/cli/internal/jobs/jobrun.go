@@ -97,6 +97,7 @@ func jobRun(a *command.App) *cobra.Command {
 	f := cmd.Flags()
 	f.IntVarP(&fl.Workers, "workers", "j", 1, "how many commands run at the same time")
 	f.StringVar(&fl.Version, "version", "", `names the command; a new version processes all objects again (default "1")`)
+	f.BoolVar(&fl.KeepResults, "keep-results", false, "keep the results from before a change of the command, and process the other objects")
 	command.AddKindFlag(cmd, &fl.Kind, "process only")
 	f.StringArrayVar(&fl.Include, "include", nil, "process only the objects whose names match this pattern, such as '*.txt'; may be repeated")
 	f.StringArrayVar(&fl.Exclude, "exclude", nil, "leave out the objects whose names match this pattern; may be repeated")

@@ -14,7 +14,7 @@ from collections.abc import AsyncIterable, Awaitable, Callable, Generator, Itera
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, get_args, overload
 
-from .._errors import Error, NotFoundError, invalid
+from .._errors import ConflictError, Error, NotFoundError, invalid
 from .._transport import temporary
 from .._transport.client import Client, path
 from .._values import whole_number
@@ -330,6 +330,7 @@ class Job:
         shard: tuple[int, int] | None = ...,
         max_outage: float | None = ...,
         errors: Literal["raise", "warn"] = ...,
+        keep_results: bool = ...,
     ) -> JobCounts: ...
 
     @overload
@@ -346,6 +347,7 @@ class Job:
         shard: tuple[int, int] | None = ...,
         max_outage: float | None = ...,
         errors: Literal["raise", "warn"] = ...,
+        keep_results: bool = ...,
     ) -> JobCounts: ...
 
     @overload
@@ -364,6 +366,7 @@ class Job:
         shard: tuple[int, int] | None = ...,
         max_outage: float | None = ...,
         errors: Literal["raise", "warn"] = ...,
+        keep_results: bool = ...,
     ) -> JobCounts: ...
 
     def run(
@@ -381,6 +384,7 @@ class Job:
         shard: tuple[int, int] | None = None,
         max_outage: float | None = None,
         errors: Literal["raise", "warn"] = "raise",
+        keep_results: bool = False,
     ) -> JobCounts:
         """Call a function for each object that has no result, and store what it returns.
 
@@ -403,14 +407,18 @@ class Job:
         `shard=(i, n)` processes and counts one of `n` disjoint parts of the objects, where `i` is from 0 to `n - 1`.
         Machines without a common agent can thus share a job, and meet in its `checkpoint_dir`.
 
+        If the job's version has results of another function, the run stops before its first call. `keep_results` keeps
+        those, and processes the other objects. Give it also if the function reads a value that differs in each run.
+
         An exception fails its object, after three attempts. A refusal, such as the status 429, 503 or 529, is no
         attempt, and the run slows down until those are rare. While all calls fail, the run pauses, and no object fails.
         It stops after `max_outage` seconds of that, by default 120. If you give those, they also apply at the start.
         Ctrl-C and SIGTERM keep the finished results. With `workers`, they also wait for the calls in progress.
 
         Raises JobFailedError at the end if objects have failed, WorkerBroken if the function does not work any more,
-        NotFoundError (there is no such bucket or folder), ConflictError (the name is in use, or the version is
-        superseded) and UnavailableError. With `errors="warn"`, it logs failed objects instead, and returns the counts.
+        NotFoundError (there is no such bucket or folder), ConflictError (the name is in use, the version is superseded,
+        or the function has changed) and UnavailableError. With `errors="warn"`, it logs failed objects instead, and
+        returns the counts.
         """
         from .executor.preparation import Preparer
         from .function.function import describe_function
@@ -453,6 +461,7 @@ class Job:
             target += "?checkpoints=true"
         preparer = None if prepare is None else Preparer(prepare, prepare_workers)
         run = Run(self._client, target, self.name, hello, function, self._prefix, workers, limit, kind, preparer)
+        run.keeps_results = bool(keep_results)
         forget_caveats()
         began = time.monotonic()
         with self._explaining(reads_inputs=True):
@@ -666,7 +675,8 @@ class Job:
         length are fixed-size lists. Only Parquet needs pyarrow.
 
         Memory does not grow with the results. Missing directories are created, and the file is replaced when it is
-        complete. It logs a warning if objects are left or have failed. If there is no row then, an existing file stays.
+        complete. It logs a warning if objects are left or have failed. If there is no row then, an existing file stays,
+        and it raises ConflictError.
 
         A path that ends with a slash gets a file for each result, such as `masks/2026/a.jpg.png`, and their number is
         returned. It deletes nothing. Raises InvalidArgumentError for a file that would be an input of the job.
@@ -868,8 +878,9 @@ class Job:
         query = {"folder": self.folder, "counts": "false"}
         current = self._client.request("GET", self._path, query=query, wait=SCAN_WAIT).json()["version"]
         if current != self.version:
-            note = "job %s has the version %s, so these are not the results of %s: two models need two job names"
-            _log.warning(note, self.name, printable(current), printable(self.version))
+            message = f"job {self.name} has the version {printable(current)}, and not {printable(self.version)}"
+            remedy = "leave out version= to read its present results; two models need two job names"
+            raise ConflictError(message, field="version", remedy=remedy)
 
     def _part_kind(self) -> PartKind | None:
         """Return the rows or frames for one call of `run`, if the function gets those."""

@@ -10,7 +10,7 @@ import traceback
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
-from .._errors import Error
+from .._errors import ConflictError, Error
 from .._transport.client import Client
 from .._transport.http import Agent
 from .bar import printable
@@ -56,6 +56,7 @@ class Run:
         self.has_timeout = "timeout_ms" in hello
         self.first_agent: Agent | None = None  # the first that has accepted a connection
         self.has_succeeded = False
+        self.keeps_results = False  # those of another function
         self.stopping = threading.Event()  # no further call begins
         self.workers = workers
         self.limiter = Limiter(workers, hello.get("max_outage_ms", 1000 * MAX_OUTAGE) / 1000, self._log_refusal)
@@ -66,7 +67,6 @@ class Run:
         self.replayed: set[object] = set()  # the names of the videos that have begun again
         self.broken: Message = {}  # what the end of the run says if this process has stopped itself
         self._pause = threading.Lock()  # is taken once
-        self._changed_function = threading.Lock()  # is taken once
         self._first_failure = threading.Lock()  # is taken once
         self._agent_warning = threading.Lock()  # is taken once
 
@@ -143,14 +143,18 @@ class Run:
         if self._agent_warning.acquire(blocking=False):
             _log.warning("job %s: %s", self.name, printable(text))
 
-    def log_changed_function(self, change: Message) -> None:
-        """Log that the job has results from before a change of the function."""
-        if self._changed_function.acquire(blocking=False):
-            note = "job %s: the function has changed under the version %s, and the results so far are kept (%d): %s"
-            remedy = "to compute them again, give a new version= or call job.redo(all=True)"
-            if names := change.get("mixture", {}).get("differences"):
-                remedy = f"it differs in {printable(', '.join(names)):.300}; {remedy}"
-            _log.warning(note, self.name, printable(self._hello["version"]), change["kept"], remedy)
+    def refusal_of(self, change: Message) -> Error | None:
+        """Return the error for results from before a change of the function, unless the run keeps them."""
+        if self.keeps_results:
+            return None
+
+        message = f"job {self.name}: the function has changed under the version {printable(self.version)}"
+        message += f", which has results already ({change['kept']})"
+        if names := change.get("mixture", {}).get("differences"):
+            message += f": it differs in {printable(', '.join(names)):.300}"
+        message += ". To compute them again, give a new version= or call job.redo(all=True)"
+        message += ". To keep them, give run() keep_results=True"
+        return ConflictError(message, field="function")
 
     def _log_refusal(self, error: BaseException) -> None:
         note = "job %s: a call was refused, so it is repeated later, and the job slows down if that is frequent: %.500s"

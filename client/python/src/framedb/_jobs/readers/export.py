@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import IO, Any
 
-from ..._errors import InvalidArgumentError, invalid
+from ..._errors import ConflictError, InvalidArgumentError, invalid
 from ..._storage.destination import open_destination
 from .reading import Reading
 from .result_rows import ORIGIN_COLUMNS, ResultRows, Row, column_name
@@ -34,10 +34,6 @@ _PLAIN_NUMBER = re.compile(r"[-+](?:[0-9]+(?:\.[0-9]*)?|\.[0-9]+)(?:[eE][-+]?[0-
 _NEEDS_QUOTES = re.compile('[",;\t\r\n]')
 
 
-class _NoRowsError(Exception):
-    """Ends an export before it replaces its file."""
-
-
 def export(
     rows: ResultRows, path: str | os.PathLike[str], reading: Reading | None = None, escape_formulas: bool = True
 ) -> int:
@@ -49,15 +45,11 @@ def export(
     path, cells = Path(path).expanduser(), _Cells(escape_formulas)
     make_parents(path)
 
-    try:
-        with open_destination(path) as out:
-            count = _write(rows, path, cells, out)
-            if not count and reading and (reading.is_incomplete or not rows.has_results) and path.is_file():
-                raise _NoRowsError
-    except _NoRowsError:
-        note = "%r is left unchanged: there is no row to export, and work is left, has failed or has lost its inputs"
-        _log.warning(note, str(path))
-        return 0
+    with open_destination(path) as out:
+        count = _write(rows, path, cells, out)
+        if not count and reading and (reading.is_incomplete or not rows.has_results) and path.is_file():
+            message = f"{str(path)!r} is left unchanged, because the job has no row to export"
+            raise ConflictError(message, remedy="finish the job, or delete the file if you want an empty export")
 
     if cells.escaped:
         note = "%r has an apostrophe before each text that a spreadsheet would compute (%d): for a program, give %s"

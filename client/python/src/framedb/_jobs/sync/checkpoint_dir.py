@@ -48,8 +48,8 @@ class CheckpointDir:
             sync.folder.end_refill()
 
             checkpoints = run.checkpoints = sync.checkpoints(function)
-            if change := checkpoints.change():
-                run.log_changed_function(change)
+            if (change := checkpoints.change()) and (refusal := run.refusal_of(change)):
+                raise refusal
 
         end = work(run)
         if checkpoints.may_lack_results():

@@ -117,12 +117,12 @@ class Connection:
         bell: Bell,
         signals: Signals,
         bar: Bar | None,
-        warn_kept: Callable[[Message], None] | None = None,
+        refusal_of: Callable[[Message], Error | None] | None = None,
         connections: int = 1,
     ) -> None:
         self._tick = max(_TICK, connections / _MAX_TICKS)
         self._socket, self._bell, self._signals, self._bar = s, bell, signals, bar
-        self._warn_kept = warn_kept
+        self._refusal_of = refusal_of  # the agent's message `changed`
         self._thread = threading.Thread(target=self._serve, name="framedb-job", daemon=True)
         self._active_at = time.monotonic()
         self.on_tick: Callable[[], None] | None = None  # is called in the connection's thread, and must not wait
@@ -423,12 +423,10 @@ class Connection:
         if not piece:
             raise ConnectionResetError("the agent closed the connection")
 
-        messages = parser.feed(piece)
+        messages = self._up_to_refusal(parser.feed(piece))
         for message, _ in messages:
             if self._bar and "progress" in message:
                 self._bar.update(message["progress"])
-            if message["op"] == "changed" and self._warn_kept:
-                self._warn_kept(message)
             if message["op"] == "stored" and self.on_stored:
                 self.on_stored(message)
 
@@ -440,6 +438,14 @@ class Connection:
             self._changed.notify_all()
         if on_items := self.on_items:
             on_items()
+
+    def _up_to_refusal(self, messages: list[tuple[Message, bytes]]) -> list[tuple[Message, bytes]]:
+        """Turn a `changed` that the run refuses into an error of the agent, and drop the items after it."""
+        for place, (message, _) in enumerate(messages):
+            if message["op"] == "changed" and self._refusal_of and (refusal := self._refusal_of(message)):
+                error = {"code": refusal.code, "message": refusal.message, "field": refusal.field}
+                return [*messages[:place], ({"op": "error", "error": error}, b"")]
+        return messages
 
     def _handle(self, message: Message, data: bytes) -> None:
         op = message["op"]

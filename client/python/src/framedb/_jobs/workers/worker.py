@@ -100,7 +100,7 @@ class Runner:
                 return None
             self._stored = self.stored()
             connection = self.connection = Connection(
-                s, self._run.hello(), bell, signals, self._bar, self._run.log_changed_function, self._run.connections
+                s, self._run.hello(), bell, signals, self._bar, self._run.refusal_of, self._run.connections
             )
 
         self._run.first_agent = self._run.first_agent or agent
