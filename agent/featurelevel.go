@@ -17,6 +17,9 @@ func recordFeatureLevel(ctx context.Context, a *agent) error {
 		if err := proposeOnceLed(ctx, a, record); err != nil {
 			return err
 		}
+		if err := awaitFeatureLevel(ctx, a); err != nil {
+			return err
+		}
 	}
 
 	if err := keepFormat(a); err != nil {
@@ -24,6 +27,19 @@ func recordFeatureLevel(ctx context.Context, a *agent) error {
 	}
 	close(a.hasLevel)
 	return nil
+}
+
+// awaitFeatureLevel waits until this agent has applied the level. A follower gets the leader's answer before that.
+func awaitFeatureLevel(ctx context.Context, a *agent) error {
+	for {
+		view := a.store.View()
+		if view.FeatureLevel() >= int(feature.Latest) {
+			return nil
+		}
+		if err := a.store.WaitForIndex(ctx, view.Index()+1); err != nil {
+			return err
+		}
+	}
 }
 
 // keepFormat notes the recorded level in the data directory, where an older agent sees it before it
