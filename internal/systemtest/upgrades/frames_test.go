@@ -98,26 +98,35 @@ func storeProgress(s *site) (read func()) {
 	folder := s.T.TempDir()
 	ingest := fmt.Sprintf("ingest --source files --wait-for reader --resume %s %s", filepath.Join(s.T.TempDir(), "progress.json"), folder)
 
-	// send adds a picture, which must be the next frame.
+	// deliver runs the command beside a consumer, and returns what that has got.
+	deliver := func(words ...string) (got string) {
+		ctx, cancel := context.WithTimeout(s.T.Context(), polltest.Timeout)
+		var reader sync.WaitGroup
+		reader.Go(func() { got, _ = s.first.Execute(ctx, "consume", "files", "--group", "reader") })
+
+		err := s.first.TryFramedb(ctx, ingest, 0, words...)
+		cancel()
+		reader.Wait()
+		s.must(err)
+		return got
+	}
+
+	// send adds a picture, which must be the only new frame.
 	send := func(name string, width int) {
 		picture := picturetest.JPEG(width, 8)
 		s.must(os.WriteFile(filepath.Join(folder, name), picture, 0o600))
 
-		var got string
-		var reader sync.WaitGroup
-		ctx, cancel := context.WithTimeout(s.T.Context(), polltest.Timeout)
-		defer cancel()
-		reader.Go(func() { got, _ = s.first.Execute(ctx, "consume", "files", "--group", "reader", "--until-end") })
-
-		s.must(s.first.TryFramedb(ctx, ingest, 0))
-		reader.Wait()
-		if !strings.Contains(got, string(picture)) || strings.Count(got, "\xff\xd8\xff") != 1 {
+		if got := deliver(); !strings.Contains(got, string(picture)) || strings.Count(got, "\xff\xd8\xff") != 1 {
 			s.T.Fatalf("got %q, want only the picture %s", got, name)
 		}
 	}
 	send("a.jpg", 8)
 
-	return func() { send("b.jpg", 16) }
+	return func() {
+		// The file of data format 4 must be resumed with its original inputs first.
+		deliver("all files are finished")
+		send("b.jpg", 16)
+	}
 }
 
 // storeSpool leaves frames in the spool of the second agent, whose servers it freezes for that.
