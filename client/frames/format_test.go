@@ -6,6 +6,7 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/frames/framewrite"
 )
 
 func TestFormatIsStoredWithData(t *testing.T) {
@@ -25,11 +26,21 @@ func TestFormatIsStoredWithData(t *testing.T) {
 			t.Errorf("%s has %q in format %q, want %q in %q", key, f.Data, got, data, format)
 		}
 	}
+	put := func(format string, groups bool) (err error) {
+		if groups {
+			a := frames.Announcement{Frame: frame, Format: format, Sizes: []string{"2x1", "1x1"}}
+			_, err = framewrite.StoreAnnounced(ctx, master(c), pairs, a, framewrite.Options{})
+			return err
+		}
+		lanes := newLanes("", frames.LaneFrame{Pairs: pairs, Format: format})
+		_, err = framewrite.StoreLanes(ctx, master(c), lanes, framewrite.Options{NoSizes: true})
+		return err
+	}
 	for _, groups := range []bool{false, true} {
 		for given, recorded := range map[string]string{
 			"rgb24": "rgb24", "0rgb": "0rgb", "zzzzzzzz": "zzzzzzzz", "bgr24": "", "": "", "yuv420p10le": "unknown", "../x": "unknown",
 		} {
-			if err := c.PutFrame(ctx, frame, pairs, frames.PutOptions{Format: given}, groups); err != nil {
+			if err := put(given, groups); err != nil {
 				t.Fatal(err)
 			}
 			want(raw, "pixels", recorded)
@@ -43,7 +54,7 @@ func TestFormatIsStoredWithData(t *testing.T) {
 			}
 		}
 	}
-	if err := c.PutFrame(ctx, frame, pairs, frames.PutOptions{Format: "rgb24"}, false); err != nil {
+	if err := put("rgb24", false); err != nil {
 		t.Fatal(err)
 	}
 	rdb.MSet(ctx, raw, "others") // a writer that knows nothing of formats

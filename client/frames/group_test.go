@@ -7,14 +7,19 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/frames/framewrite"
+	"github.com/framedb/framedb/internal/frames/groupstore"
+	"github.com/framedb/framedb/internal/frames/redismaster"
 	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
+func master(c *frames.Cluster) *redismaster.Client { return (*redismaster.Client)(c) }
+
 // join makes a consumer of a group of the source.
-func join(t testing.TB, c *frames.Cluster, group, id string, keep int) frames.Consumer {
+func join(t testing.TB, c *frames.Cluster, group, id string, keep int) groupstore.Consumer {
 	t.Helper()
-	m := frames.Consumer{Group: wire.GroupName(group), ID: id}
-	if _, err := c.JoinGroup(t.Context(), frames.Join{Consumer: m, KeepLast: keep, For: time.Hour, Sources: []wire.SourceID{source}}); err != nil {
+	m := groupstore.Consumer{Group: wire.GroupName(group), ID: id}
+	if _, err := groupstore.On(master(c)).JoinGroup(t.Context(), groupstore.Join{Consumer: m, KeepLast: keep, For: time.Hour, Sources: []wire.SourceID{source}}); err != nil {
 		t.Fatalf("JoinGroup: %v", err)
 	}
 	assign(t, c, m.Group, id)
@@ -24,18 +29,18 @@ func join(t testing.TB, c *frames.Cluster, group, id string, keep int) frames.Co
 // assign makes a consumer the owner of the source.
 func assign(t testing.TB, c *frames.Cluster, group wire.GroupName, id string) {
 	t.Helper()
-	state, err := c.GroupState(t.Context(), group)
+	state, err := groupstore.On(master(c)).GroupState(t.Context(), group)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if ok, err := c.AssignSources(t.Context(), group, state.Generation, map[wire.SourceID]string{source: id}); err != nil || !ok {
+	if ok, err := groupstore.On(master(c)).AssignSources(t.Context(), group, state.Generation, map[wire.SourceID]string{source: id}); err != nil || !ok {
 		t.Fatalf("AssignSources: %v, %v", ok, err)
 	}
 }
 
-func take(t testing.TB, c *frames.Cluster, m frames.Consumer, n int) []frames.Delivery {
+func take(t testing.TB, c *frames.Cluster, m groupstore.Consumer, n int) []groupstore.Delivery {
 	t.Helper()
-	got, err := c.TakeFrames(t.Context(), m, n, 64)
+	got, err := groupstore.On(master(c)).TakeFrames(t.Context(), m, n, 64)
 	if err != nil {
 		t.Fatalf("TakeFrames: %v", err)
 	}
@@ -54,7 +59,7 @@ func TestFrameIsStoredAndAnnouncedAtomically(t *testing.T) {
 	for n := range 2 {
 		pairs := []frames.Pair{{Key: key(n).Count(), Value: []byte("1")}, {Key: key(n).Data("8x8"), Value: []byte("data")}}
 		a := frames.Announcement{Frame: key(n), Sizes: []string{"8x8"}, Time: taken, Format: "bgr24", Meta: []byte(`{"boxes": [1, 2]}`)}
-		if err := c.PutAnnounced(t.Context(), pairs, frames.PutOptions{}, a); err != nil {
+		if _, err := framewrite.StoreAnnounced(t.Context(), master(c), pairs, a, framewrite.Options{}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -65,45 +70,15 @@ func TestFrameIsStoredAndAnnouncedAtomically(t *testing.T) {
 	for field, a := range map[string]frames.Announcement{
 		"meta": {Meta: []byte(`{`)}, "format": {Format: "a b"},
 	} {
-		if err := c.PutAnnounced(t.Context(), nil, frames.PutOptions{}, a); wire.AsError(err).Field != field {
+		if _, err := framewrite.StoreAnnounced(t.Context(), master(c), nil, a, framewrite.Options{}); wire.AsError(err).Field != field {
 			t.Errorf("a bad %s: got %v", field, err)
 		}
 	}
 	rdb.ConfigSet(t.Context(), "maxmemory", "1")
-	err := c.PutAnnounced(t.Context(), []frames.Pair{{Key: key(7).Count(), Value: []byte("1")}}, frames.PutOptions{}, frames.Announcement{Frame: key(7)})
+	_, err := framewrite.StoreAnnounced(t.Context(), master(c), []frames.Pair{{Key: key(7).Count(), Value: []byte("1")}}, frames.Announcement{Frame: key(7)}, framewrite.Options{})
 	if !errors.Is(err, wire.ErrOverloaded) {
 		t.Errorf("a full Redis: got %v", err)
 	}
-}
-
-// The tests of internal/frames/groupstore check the groups. This one keeps a program working that uses them
-// through the deprecated methods.
-func TestDeprecatedGroupMethodsDeliverAFrame(t *testing.T) {
-	t.Parallel()
-	rdb, c := single(t)
-	m := join(t, c, "g", "A", 100)
-	pairs := []frames.Pair{{Key: key(1).Count(), Value: []byte("1")}, {Key: key(1).Data("8x8"), Value: []byte("data")}}
-	if err := c.PutFrame(t.Context(), key(1), pairs, frames.PutOptions{}, true); err != nil {
-		t.Fatal(err)
-	}
-
-	take(t, c, m, 1)
-	if n, err := c.ReturnOthers(t.Context(), m, nil); n != 1 || err != nil {
-		t.Fatalf("ReturnOthers: got %d, %v, want 1", n, err)
-	}
-
-	got, err := c.Deliver(t.Context(), m, frames.Demand{Frames: 1, Most: 1})
-	if err != nil || len(got.List) != 1 || got.List[0].Failures != 1 {
-		t.Fatalf("Deliver: got %+v, %v, want the frame after one failure", got, err)
-	}
-	if n, err := c.EndFrames(t.Context(), m, frames.Acknowledged, []frames.Mark{got.List[0].Mark}); n != 1 || err != nil {
-		t.Errorf("EndFrames: got %d, %v, want 1", n, err)
-	}
-
-	if err := c.ForgetSource(t.Context(), source); err != nil {
-		t.Fatal(err)
-	}
-	wantKeys(t, rdb, 0, key(1).Count(), key(1).Data("8x8"))
 }
 
 // The call that loads the library precedes the write, so its lost reply leaves no doubt about the frame.
@@ -115,7 +90,7 @@ func TestAnnouncedFrameIsStoredAfterALostReplyBeforeItsWrite(t *testing.T) {
 	proxy.LoseReplies("FCALL", 1)
 
 	pairs := []frames.Pair{{Key: key(1).Count(), Value: []byte("1")}, {Key: key(1).Data("8x8"), Value: []byte("data")}}
-	err := c.PutAnnounced(t.Context(), pairs, frames.PutOptions{}, frames.Announcement{Frame: key(1), Sizes: []string{"8x8"}})
+	_, err := framewrite.StoreAnnounced(t.Context(), master(c), pairs, frames.Announcement{Frame: key(1), Sizes: []string{"8x8"}}, framewrite.Options{})
 	if got := take(t, c, m, 5); err != nil || len(got) != 1 || proxy.Lost() != 1 {
 		t.Errorf("got %+v, %v after %d lost replies, want one frame after one", got, err, proxy.Lost())
 	}

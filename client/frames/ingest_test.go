@@ -12,6 +12,7 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/frames/framewrite"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 	"github.com/framedb/framedb/internal/testkit/tiertest"
@@ -75,7 +76,7 @@ func TestStoreOnceDeduplicates(t *testing.T) {
 	if v, err := rdb.Get(t.Context(), laneFrame(2, "").Pairs[2].Key).Result(); err != nil || len(v) != 100_000 {
 		t.Errorf("%d bytes, %v", len(v), err)
 	}
-	for _, key := range []string{frames.LanePrefix + "a", frames.FrameTokenPrefix + "*"} {
+	for _, key := range []string{framewrite.LanePrefix + "a", framewrite.FrameTokenPrefix + "*"} {
 		all, err := rdb.Keys(t.Context(), key).Result()
 		if err != nil || len(all) == 0 {
 			t.Fatal(key, all, err)
@@ -113,7 +114,7 @@ func TestStoreOnceWithoutPartitionUsesTokens(t *testing.T) {
 	if got := storeOnce(t, c, newLanes("", laneFrame(1, "x"), two, two)); got != "001" {
 		t.Errorf("first: %s", got)
 	}
-	token := rdb.Keys(t.Context(), frames.FrameTokenPrefix+"*").Val()
+	token := rdb.Keys(t.Context(), framewrite.FrameTokenPrefix+"*").Val()
 	if err := rdb.Expire(t.Context(), token[0], time.Minute).Err(); err != nil || len(token) != 2 {
 		t.Fatal(token, err)
 	}
@@ -123,7 +124,7 @@ func TestStoreOnceWithoutPartitionUsesTokens(t *testing.T) {
 	if ttl := rdb.PTTL(t.Context(), token[0]).Val(); ttl < 9*time.Minute {
 		t.Errorf("after another try the token lives for %v", ttl)
 	}
-	if all := rdb.Keys(t.Context(), frames.LanePrefix+"*").Val(); len(all) != 1 {
+	if all := rdb.Keys(t.Context(), framewrite.LanePrefix+"*").Val(); len(all) != 1 {
 		t.Errorf("lanes are %v", all)
 	}
 	cluster.Servers[1].Pause()
@@ -158,7 +159,7 @@ func TestPartitionDeduplicatesLongerThanTokens(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, key := range all {
-		if !strings.HasPrefix(key, frames.LanePrefix) {
+		if !strings.HasPrefix(key, framewrite.LanePrefix) {
 			rdb.Del(t.Context(), key)
 		}
 	}

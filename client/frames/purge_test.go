@@ -10,6 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/frames/framewrite"
 	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
@@ -101,7 +102,7 @@ func TestDecrementDeletesUnlistedSizesWithoutBlockingRedis(t *testing.T) {
 			rdb, c := single(t)
 			learnCrops(t, rdb, tc.known)
 			if lane := putNumbered(t, c, 1000, tc.size); tc.recorded {
-				must(t, c.LearnFrames(t.Context(), lane))
+				must(t, framewrite.LearnFrames(t.Context(), master(c), lane))
 			}
 			var results []wire.Decremented
 			peak, total := countCommands(t, rdb, func() { results = mustDecrement(t, c, "t", dropAll(1000)...) })
@@ -140,7 +141,7 @@ func TestPurgeSurvivesLostReplies(t *testing.T) {
 	learnCrops(t, rdb, 300)
 	mustDecrement(t, c, "", drop(0, 1)) // loads the library
 	for i, command := range []string{"framedb_decrement", "SPOP", "framedb_purge"} {
-		must(t, c.LearnFrames(t.Context(), putNumbered(t, c, 300, crop)))
+		must(t, framewrite.LearnFrames(t.Context(), master(c), putNumbered(t, c, 300, crop)))
 		proxy.LoseReplies(command, 1)
 		wantOneDeletedEach(t, mustDecrement(t, c, fmt.Sprint(i), dropAll(300)...), 300)
 		wantNoKeys(t, rdb, "*\\?*", "*:deferred")

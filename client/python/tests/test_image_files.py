@@ -72,21 +72,18 @@ def test_photos_of_phones_are_upright(data: bytes) -> None:
         item_of(data[:-40]).numpy()
 
 
-@pytest.mark.parametrize(
-    ("package", "version", "warnings"),
-    [("pi_heif", "1.23.0", 1), ("pillow_heif", "1.9.9", 1), ("pillow_heif", "1.23.3", 0)],
-)
+@pytest.mark.parametrize(("version", "warnings"), [("1.23.0", 1), ("1.9.9", 1), ("1.23.3", 0)])
 @pytest.mark.parametrize("read", [framedb.JobItem.image, lambda item: next(read_frames(item, 1, "")).numpy()])
 def test_heic_warns_once_before_an_unsafe_decoder_gets_it(
-    package: str, version: str, warnings: int, read: Any, monkeypatch: pytest.MonkeyPatch, caplog: Any
+    version: str, warnings: int, read: Any, monkeypatch: pytest.MonkeyPatch, caplog: Any
 ) -> None:
     def open_heif(file: io.BytesIO) -> Any:
         logged.append(caplog.text.count("pillow-heif>=1.7"))
         return pillow_heif.open_heif(file)
 
     logged: list[int] = []
-    monkeypatch.setitem(sys.modules, "pillow_heif", None)
-    monkeypatch.setitem(sys.modules, package, SimpleNamespace(open_heif=open_heif, libheif_version=lambda: version))
+    decoder = SimpleNamespace(open_heif=open_heif, libheif_version=lambda: version)
+    monkeypatch.setitem(sys.modules, "pillow_heif", decoder)
     forget_caveats()
 
     for _ in range(2):
@@ -95,11 +92,10 @@ def test_heic_warns_once_before_an_unsafe_decoder_gets_it(
 
 
 def test_heic_without_its_decoder_names_the_package(monkeypatch: pytest.MonkeyPatch) -> None:
-    for module in ("pi_heif", "pillow_heif"):
-        monkeypatch.setitem(sys.modules, module, None)
+    monkeypatch.setitem(sys.modules, "pillow_heif", None)
 
     with pytest.raises(
-        framedb.InvalidArgumentError, match=r"the object \(\d+ bytes\): it is HEIC.*pip install pi(llow)?-heif"
+        framedb.InvalidArgumentError, match=r"the object \(\d+ bytes\): it is HEIC.*pip install pillow-heif"
     ):
         item_of(HEIC).image()
 

@@ -10,5 +10,5 @@
 // A Store asks the Locator on every call, so it follows changes of address and password.
 // It holds the instance open until the call returns or its reader is closed.
 //
-// The package serves package client and the agent. client/objects/pool is its public facade.
+// The package serves package client and the agent.
 package pool

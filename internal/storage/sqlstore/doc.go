@@ -2,5 +2,5 @@
 // TiDB, MariaDB or MySQL. It is the only place that knows SQL. DESIGN.md has the
 // layout and the reasons.
 //
-// It serves package client and the agent. client/objects/sqlstore is its public facade.
+// It serves package client and the agent.
 package sqlstore

@@ -36,7 +36,6 @@ from ._jobs.job import Job, JobCounts, JobFailedError, JobFailure, JobParts, Job
 from ._jobs.row import JobRow
 from ._jobs.row_jobs import RowJob
 from ._recording import Clip, Ranges, RecordedFrame, RecordedFrames, RecordedResult, RecordedResults, Recording
-from ._released_names import register_released_names as _register_released_names
 from ._storage.bucket_check import BucketCheck
 from ._storage.bucket_links import LeftOut, Link, LinkScan
 from ._storage.buckets import Bucket
@@ -48,7 +47,6 @@ from ._version import installed_version as _installed_version
 from ._video.cameras import Camera
 
 __version__ = _installed_version()
-_register_released_names()
 
 __all__ = [
     "Bucket",

@@ -109,14 +109,9 @@ def _unreadable(data: memoryview, kind: str, reason: str) -> InvalidArgumentErro
     return error
 
 
-def heif_decoder() -> Any:
-    """Return None without one. Earlier releases of framedb[images] have installed pi-heif."""
-    return installed("pillow_heif") or installed("pi_heif")
-
-
 def _heic(data: memoryview) -> Any:
     """Return None without a decoder. libheif turns the picture upright, and Pillow gets no plugin."""
-    heif = heif_decoder()
+    heif = installed("pillow_heif")
     if heif is None:
         return None
     try:

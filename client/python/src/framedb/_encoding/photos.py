@@ -9,7 +9,7 @@ from typing import Any
 
 from .._errors import InvalidArgumentError
 from .._optional import installed, required
-from .decode import decode, heif_decoder
+from .decode import decode
 from .headers import Header, is_whole, probe
 from .imagefiles import AVIF, HEIC, kind_of
 from .pixels import from_pillow, on_white, to_bgr, upright
@@ -80,7 +80,7 @@ def decode_photo(data: memoryview, format: str, width: int, height: int, native:
 
 
 def _warn_of_unsafe_decoder(warn: Warn) -> None:
-    if heif := heif_decoder():
+    if heif := installed("pillow_heif"):
         version = heif.libheif_version()
         if tuple(map(int, re.findall(r"\d+", version))) < _SAFE_LIBHEIF:
             warn(_UNSAFE.format(version))
