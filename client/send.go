@@ -128,7 +128,6 @@ func (c *Client) try(ctx context.Context, a *agent, r request, id wire.RequestID
 	if id != "" {
 		req.Header.Set(wire.HeaderRequestID, string(id))
 	}
-	req.Header.Set(wire.HeaderRedisTLS, "true")
 	if !r.changes() || !c.cfg.AwaitApplied {
 		c.written.setMinIndex(req)
 	}

@@ -36,9 +36,8 @@ func TestContentEncodingIsPreserved(t *testing.T) {
 			t.Errorf("%s reads %q by a client that decodes", key, got)
 		}
 	}
-	// The client of earlier versions asks in this way and expects the stored bytes.
-	if got := readByGo(t, base+corpus+"/page", objects.SumOf(packed.Bytes()).ETag()); got != packed.String() {
-		t.Errorf("an earlier client reads %q", got)
+	if got := readByGo(t, base+corpus+"/page", objects.SumOf(packed.Bytes()).ETag()); got != "plain text" {
+		t.Errorf("with If-Match: got %q, want the decoded text", got)
 	}
 	a.do("PUT", corpus+"/page", "plain", "Content-Encoding", "identity").want(t, 200)
 	if r := a.get(corpus + "/page"); r.header["Content-Encoding"] != nil {

@@ -27,7 +27,7 @@ const (
 	// database's own commands.
 	HeaderForeign = "X-Framedb-Foreign"
 	// HeaderLinked is "true" on a linked file, whose HeaderChecksum is a stamp and not a hash of its
-	// bytes. In a request it says that the client knows this.
+	// bytes.
 	HeaderLinked = "X-Framedb-Linked"
 )
 

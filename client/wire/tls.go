@@ -11,6 +11,3 @@ const (
 	TLSSwitching TLSState = "switching"
 	TLSOn        TLSState = "on"
 )
-
-// HeaderRedisTLS is sent by clients that can connect to a cluster with TLS.
-const HeaderRedisTLS = "X-Framedb-Redis-Tls"

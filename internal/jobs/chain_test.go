@@ -59,7 +59,7 @@ func (fx *fixture) serveSources(w worker) (last *jobwire.Message, sources []stri
 
 func (fx *fixture) answerFromSource(m *jobwire.Message) jobwire.Message {
 	source := m.Item.Source
-	status, text := fx.request(http.MethodGet, objectPath("corpus/"+source.Key), "", "If-Match", `"`+source.Checksum+`"`, wire.HeaderLinked, "true")
+	status, text := fx.request(http.MethodGet, objectPath("corpus/"+source.Key), "", "If-Match", `"`+source.Checksum+`"`)
 
 	switch {
 	case status == http.StatusOK && source.Linked && source.Content != objects.SumOf(text).String():

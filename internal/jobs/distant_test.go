@@ -228,7 +228,7 @@ func distantJobFetchesBodiesOnce(l *lake) {
 
 // getItem reads an item as a worker without the agent's socket does.
 func (l *lake) getItem(m *jobwire.Message, header ...string) (status int, text string) {
-	header = append(header, "If-Match", `"`+m.Item.Checksum+`"`, wire.HeaderLinked, "true")
+	header = append(header, "If-Match", `"`+m.Item.Checksum+`"`)
 	status, data := l.request(http.MethodGet, objectPath("corpus/"+m.Item.Key), "", header...)
 	return status, strings.TrimSpace(string(data))
 }
@@ -245,7 +245,7 @@ func distantJobSharesFetchWithGet(l *lake) {
 
 	// A read that names no version still asks the origin, and so does any read after the call.
 	l.s3.Write("lake", "in/a", []byte(padded("new", largeSize)))
-	if got := string(l.call(http.MethodGet, objectPath("corpus/docs/a"), "", wire.HeaderLinked, "true")); !strings.HasPrefix(got, "new") {
+	if got := string(l.call(http.MethodGet, objectPath("corpus/docs/a"), "", "Accept-Encoding", "identity")); !strings.HasPrefix(got, "new") {
 		l.t.Errorf("got %.40q, want the new version", got)
 	}
 

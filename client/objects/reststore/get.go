@@ -52,11 +52,9 @@ func (b *Backend) openDamaged(ctx context.Context, key objects.Key, damage error
 	return &object{b: b, info: info, end: info.Size, damage: damage}, nil
 }
 
-// askForStoredBytes keeps net/http from decompressing an object that is stored compressed. It also
-// tells the agent that this version does not take the stamp of a linked file for a checksum.
+// askForStoredBytes keeps net/http from decompressing an object that is stored compressed.
 func askForStoredBytes(req *http.Request) {
 	req.Header.Set("Accept-Encoding", "identity")
-	req.Header.Set(wire.HeaderLinked, "true")
 }
 
 // OpenRange gets the metadata and a range of a known length with one request. For any other range

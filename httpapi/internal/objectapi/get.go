@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/gin-gonic/gin"
 
@@ -86,34 +85,9 @@ func (d *download) send(c *gin.Context) error {
 	return err
 }
 
-// wantsStoredBytes reports whether r comes from a reststore version that predates content
-// encodings. Such a client must not get a Content-Encoding header, or Go's HTTP client
-// would decompress the body before reststore sees it.
-func wantsStoredBytes(r *http.Request) bool {
-	return strings.HasPrefix(r.UserAgent(), "Go-http-client/") && r.Header.Get("Accept-Encoding") == "gzip" && r.Header["If-Match"] != nil
-}
-
-// takesStampsForChecksums reports whether r comes from a reststore version that predates links. It would
-// report each linked file as damaged. Go's plain HTTP client sends the headers of the oldest version too,
-// but does not escape the slashes of a key.
-func takesStampsForChecksums(r *http.Request) bool {
-	isGo := strings.HasPrefix(r.UserAgent(), "Go-http-client/")
-	isOldest := wantsStoredBytes(r) && strings.Contains(r.URL.EscapedPath(), "%2F")
-	isReststore := isOldest || (isGo && r.Header.Get("Accept-Encoding") == "identity")
-	return isReststore && r.Header.Get(wire.HeaderLinked) == ""
-}
-
-func errPredatesLinks(key objects.Key) error {
-	return wire.Errorf(wire.CodeForbidden, "%q is a linked file, which this program is too old to read: "+
-		"rebuild it with FrameDB's current Go client, or upgrade the command framedb. Other Go clients send %s: true", key, wire.HeaderLinked)
-}
-
 func (d *download) begin(c *gin.Context) {
 	h := c.Writer.Header()
 	objectHeaders(h, &d.info)
-	if wantsStoredBytes(c.Request) {
-		h.Del("Content-Encoding")
-	}
 	off, n := d.reader.Section()
 	h.Set("Content-Length", strconv.FormatInt(n, 10))
 	status := http.StatusOK

@@ -334,9 +334,6 @@ func (s *Service) GetObject(c *gin.Context) (web.Reply, error) {
 		return web.Reply{}, objectError(err)
 	}
 	defer done()
-	if got.info.Linked && takesStampsForChecksums(c.Request) {
-		return web.Reply{}, errPredatesLinks(at.key)
-	}
 	if got.reader == nil {
 		objectHeaders(c.Writer.Header(), &got.info)
 		return notModified(c)

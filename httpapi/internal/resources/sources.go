@@ -50,7 +50,7 @@ func (s *Service) GetSource(c *gin.Context) (control.ViewQuery, error) {
 		for i, m := range mappings {
 			res.Routes[i] = wire.Route{Mapping: *m, Members: web.RowsOf(v.InstancesOf(m.Cluster))}
 		}
-		return res, checkClientHasTLS(c.Request, res.Routes)
+		return res, nil
 	}, err
 }
 

@@ -31,7 +31,6 @@ from ._transport import temporary
 from ._transport.client import Client, path
 from ._transport.replicas import confirmed, replicated
 from ._transport.settings import DEFAULT_RETRY_FOR, Settings
-from ._transport.tls import HAS_TLS
 from ._values import Announcement, header_value
 from ._video.cameras import CameraCalls
 
@@ -442,7 +441,7 @@ class FrameDB(BucketCalls, InstanceCalls, LinkCalls, CameraCalls):
 
     def unmap(self, source: str, node_tag: str = "") -> None:
         """Remove a source's mapping for one node tag, or all its mappings."""
-        for route in self._client.request("GET", path("sources", source), headers=HAS_TLS).json()["routes"]:
+        for route in self._client.request("GET", path("sources", source)).json()["routes"]:
             if node_tag in ("", route["node_tag"]):
                 self._client.request("DELETE", path("sources", source, "mappings", route["node_tag"]))
 

@@ -23,7 +23,7 @@ from .._transport.cluster import Cluster, NoRouteError
 from .._transport.http import Agent
 from .._transport.redis import Argument, Connection, FileCopy, RedisError
 from .._transport.replicas import ack_level, await_replicas
-from .._transport.tls import HAS_TLS, Dialer
+from .._transport.tls import Dialer
 from .._values import Announcement
 from . import relay
 from .frame import count_key
@@ -126,7 +126,7 @@ class Data:
     def _look_up(self, source: str) -> list[Route]:
         password = self._find_password()
         try:
-            response = self._client.request("GET", path("sources", source), headers=HAS_TLS).json()
+            response = self._client.request("GET", path("sources", source)).json()
         except NotFoundError as e:
             e.remedy = f"db.map({source!r}), or framedb source map {source} --groups{self._client.settings.addr_flag}"
             raise

@@ -7,7 +7,6 @@ import ssl
 import time
 from collections.abc import Callable
 
-HAS_TLS = {"X-Framedb-Redis-Tls": "true"}  # without this header, agents refuse routes that need TLS
 _SERVER_NAME = "framedb-redis"  # in the certificate of every server; addresses are not checked, because they change
 _CONNECT_TIMEOUT = 1.0  # seconds
 _CA_TTL = 60.0  # seconds for which the agent's CA certificates are trusted before it is asked again
