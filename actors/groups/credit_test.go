@@ -230,19 +230,3 @@ func TestCreditFromBeforeFailoverIsRevoked(t *testing.T) {
 	fx.await("g", "its return, without a request of the consumer", func(s groupstore.GroupSource) bool { return s.Pending == 0 && s.Waiting == 2 })
 	fx.want(c, 1, 2)
 }
-
-func TestPushKeepsOrderWithOlderLuaLibrary(t *testing.T) {
-	t.Parallel()
-	fx := newFixture(t, "cam-1")
-	fx.must(fx.rdb.FunctionLoadReplace(t.Context(), groupstore.Library6).Err())
-	c := fx.join(wire.Consume{Sources: []string{"cam-1"}, Group: "g", KeepLast: 10})
-	defer c.Close(false)
-	result := fx.wait(t.Context(), c)
-	c.locked(func(membership.Locked) { // the consumer cannot react in between
-		fx.write("cam-1", 1, 1)
-		fx.must(fx.rdb.FCall(t.Context(), "framedb_group_announce_6", nil, frame("cam-1", 1).String(), "0", "8x8", " ").Err())
-		fx.put("cam-1", 2)
-	})
-	fx.must(c.End(t.Context(), []string{fx.wantFirstDelivery(result(), 1)}, nil))
-	fx.want(c, 2)
-}

@@ -21,28 +21,17 @@ type Store struct{ master *redismaster.Client }
 func On(master *redismaster.Client) Store { return Store{master} }
 
 // Library has the Lua functions of the groups.
-var Library = newLibrary()
-
-func newLibrary() *redismaster.Library {
-	l := &redismaster.Library{
-		Name: "framedb_groups", Version: "13", Table: "callbacks",
-		Script: framekeys.Script + groupScript + patternsScript + gapsScript + resultsScript + deliverScript + pushScript + timesScript + memberScript + skipScript + runEndScript + awaitedScript + jobScript + returnedScript + runPaceScript + runScript + sourceScript + moveScript + forwardScript + orderScript + planScript,
-		Functions: []redismaster.Function{FnAnnounce, fnJoin, FnAdopt, fnAwait, fnRevoke, fnAck, fnNack, fnForward, fnTendOrder, fnNoteTimes, fnTimes,
-			fnLeave, fnExpire, fnEnd, fnAssign, fnList, fnRelieve, fnSkip, fnGap,
-			fnTrimResults, fnSources, fnHistory, fnExport, fnImport, fnRetire, fnRecord,
-			fnSubscribe, fnImpose, fnClaim, fnNeglect, fnClose, fnRemove, fnBacklogs, fnMissed, fnPosition,
-			fnHold, fnOpen, fnReported, fnRun, fnRunListed, fnTendRuns, fnWitness, fnPass, fnSilence, fnRunBacklog, fnOldest},
-		NeedMemory: []redismaster.Function{fnNoteTimes},
-		ReadOnly:   []redismaster.Function{fnTimes, fnList, fnSources, fnExport, fnBacklogs, fnRunBacklog, fnOldest},
-		Refused:    refused,
-	}
-	// Writers of these versions call two functions in their transaction, where they cannot load
-	// them. The cluster's owner would announce such a frame first, without its time, format and
-	// meta. A client that needs more replaces the stand-in with its own library.
-	for _, version := range []string{"7", "8", "9", "10", "11", "12"} {
-		l.Former = append(l.Former, &redismaster.Library{Name: l.Name, Version: version, Table: l.Table, Script: l.Script, Functions: []redismaster.Function{FnAnnounce, FnAdopt}})
-	}
-	return l
+var Library = &redismaster.Library{
+	Name: "framedb_groups", Version: "13", Table: "callbacks",
+	Script: framekeys.Script + groupScript + patternsScript + gapsScript + resultsScript + deliverScript + pushScript + timesScript + memberScript + skipScript + runEndScript + awaitedScript + jobScript + returnedScript + runPaceScript + runScript + sourceScript + moveScript + forwardScript + orderScript + planScript,
+	Functions: []redismaster.Function{FnAnnounce, fnJoin, FnAdopt, fnAwait, fnRevoke, fnAck, fnNack, fnForward, fnTendOrder, fnNoteTimes, fnTimes,
+		fnLeave, fnExpire, fnEnd, fnAssign, fnList, fnRelieve, fnSkip, fnGap,
+		fnTrimResults, fnSources, fnHistory, fnExport, fnImport, fnRetire, fnRecord,
+		fnSubscribe, fnImpose, fnClaim, fnNeglect, fnClose, fnRemove, fnBacklogs, fnMissed, fnPosition,
+		fnHold, fnOpen, fnReported, fnRun, fnRunListed, fnTendRuns, fnWitness, fnPass, fnSilence, fnRunBacklog, fnOldest},
+	NeedMemory: []redismaster.Function{fnNoteTimes},
+	ReadOnly:   []redismaster.Function{fnTimes, fnList, fnSources, fnExport, fnBacklogs, fnRunBacklog, fnOldest},
+	Refused:    refused,
 }
 
 // call runs a function that is safe to repeat after a lost reply.

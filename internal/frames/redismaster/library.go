@@ -23,8 +23,6 @@ type Library struct {
 	ReadOnly, NeedMemory []Function
 	// Refused converts the functions' error replies to final errors, and returns others unchanged.
 	Refused func(error) error
-	// Former stands in for earlier versions. Each is loaded only where that version is missing.
-	Former []*Library
 }
 
 // Function is the Lua name of a library's function.
@@ -111,12 +109,6 @@ func (l *Library) load(cn *Conn) error {
 	code, err := l.loaded(cn)
 	if err != nil || code == l.Code() {
 		return err
-	}
-	for _, former := range l.Former {
-		// Redis answers ERR if it has that library.
-		if _, err := cn.Do("FUNCTION", "LOAD", former.Code()); err != nil && resp.CodeOf(err) != "ERR" {
-			return err
-		}
 	}
 	_, err = cn.Do("FUNCTION", "LOAD", "REPLACE", l.Code())
 	return err

@@ -82,7 +82,6 @@ func (a *announcer) follow(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	a.loadLibrary6(ctx, rdb)
 	pubsub := rdb.Subscribe(ctx, setEventChannel, groupstore.AnnouncedChannel)
 	defer pubsub.Close()
 	for range 2 {
@@ -301,14 +300,5 @@ func drain(ctx context.Context, pubsub *redis.PubSub, messages <-chan any) (keys
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
-	}
-}
-
-// loadLibrary6 provides the Lua library that older Go writers call in their transaction. If it
-// is missing, they load it and announce afterwards. The Keeper is often faster then, and
-// announces the frame without the writer's time, format and meta.
-func (a *announcer) loadLibrary6(ctx context.Context, rdb *redis.Client) {
-	if err := rdb.FunctionLoadReplace(ctx, groupstore.Library6).Err(); err != nil && ctx.Err() == nil {
-		a.log.Warn("cannot load the Lua library for older writers", "err", err)
 	}
 }
