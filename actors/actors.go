@@ -74,14 +74,8 @@ type Config struct {
 	// MayTakeOver reports whether this leader may give a node's work to another; see
 	// raftstore.Store.MayTakeOver. Nil means that it may.
 	MayTakeOver func(from wire.NodeName) bool
-	// AllKeepAddress reports whether every registered agent knows the field
-	// wire.ClusterStatus.StableAddress. Nil means that they do.
-	AllKeepAddress func() bool
 	// SpecVersions returns the wire.SpecVersion of each agent. Nil means version 0 for all.
 	SpecVersions func() map[wire.NodeName]int
-	// RestrictFailover reports whether all agents start failovers as a dedicated Sentinel
-	// user, so that the command can be denied to all other users. Nil means false.
-	RestrictFailover func() bool
 	// Ownership holds the timing of takeovers. The zero value means DefaultOwnership.
 	Ownership Ownership
 
@@ -158,9 +152,6 @@ func New(cfg Config) (*Actors, error) {
 	}
 	if cfg.SpecVersions == nil {
 		cfg.SpecVersions = func() map[wire.NodeName]int { return nil }
-	}
-	if cfg.AllKeepAddress == nil {
-		cfg.AllKeepAddress = func() bool { return true }
 	}
 	if cfg.Timing == (instance.Timing{}) {
 		cfg.Timing = instance.DefaultTiming()

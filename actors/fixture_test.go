@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -63,8 +62,6 @@ type fixture struct {
 	restarts actors.Restarts
 	owning   actors.Ownership // zero for the defaults
 	stop     func()
-	// oldAgents says that some agent needs SENTINEL FAILOVER with the shared password.
-	oldAgents atomic.Bool
 }
 
 // shortTiming returns shorter intervals than the defaults.
@@ -101,7 +98,6 @@ func (fx *fixture) start() *fixture {
 		Leader: func() (bool, uint64) { return fx.gossip.isLeader(fx.node) }, Alive: fx.gossip.living, Answers: fx.gossip.probe,
 		Logger:     slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{Level: slog.LevelInfo})),
 		Registerer: fx.registry, Timing: fx.timing, Restarts: fx.restarts, Ownership: fx.owning,
-		RestrictFailover: func() bool { return !fx.oldAgents.Load() },
 	})
 	if err != nil {
 		fx.t.Fatal(err)

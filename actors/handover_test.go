@@ -33,9 +33,9 @@ func TestSentinelFailoverIsRefused(t *testing.T) {
 		})
 	}
 	answers("NOPERM")
-	fx.oldAgents.Store(true)
-	answers("NOGOODSLAVE")
-	fx.oldAgents.Store(false)
+	if err := one.Do(t.Context(), "ACL", "SETUSER", "default", "+sentinel|failover").Err(); err != nil {
+		t.Fatal(err)
+	}
 	answers("NOPERM")
 	fx.kill(one)
 	answers("NOPERM")
@@ -72,14 +72,13 @@ func TestReplacedMasterRejectsWritesAfterPause(t *testing.T) {
 	}
 }
 
-// While an older agent is registered, SENTINEL FAILOVER is allowed. The owner
-// then pauses the old master as soon as it hears of the failover. Sentinel would
+// If Sentinel starts a failover while the master lives, the owner pauses
+// the old master as soon as it hears of the failover. Sentinel would
 // leave it only 0.1 s for that, so the test delays the promotion until the pause.
 func TestSentinelFailoverLosesNoWrite(t *testing.T) {
 	tiertest.Slow(t)
 	t.Parallel()
 	fx := newFixture(t, newMachine(t))
-	fx.oldAgents.Store(true)
 	slowFailover := spec(3)
 	slowFailover.DownAfter, slowFailover.FailoverTimeout = 60_000, 180_000
 	fx.start().create("alpha", slowFailover)
@@ -110,7 +109,7 @@ func TestSentinelFailoverLosesNoWrite(t *testing.T) {
 		atAll("ACL", "SETUSER", user, "-slaveof") // Sentinel promotes with this command
 	}
 	atAll("CONFIG", "SET", "slowlog-log-slower-than", 0, "slowlog-max-len", 1_000_000)
-	eventually(t, func() error { return c.Failover(t.Context(), sentinels[:1]) })
+	eventually(t, func() error { return c.FailoverAsAgent(t.Context(), sentinels[:1]) })
 	fx.awaitCommand(old, "CLIENT PAUSE 3000 WRITE")  // at Sentinel's announcement
 	fx.awaitCommand(old, "CLIENT PAUSE 10000 WRITE") // renewed while Sentinel waits
 	chosen := fx.chosenReplica(c, sentinels[0])

@@ -8,7 +8,6 @@ import (
 	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/deploy/external"
 	"github.com/framedb/framedb/internal/agentparts"
-	"github.com/framedb/framedb/internal/feature"
 )
 
 // startActors runs the actors once the log is replayed and the feature level is recorded. Until
@@ -27,9 +26,7 @@ func startActors(_ context.Context, a *agent) error {
 		Objects: sweeper{a.objects, a.clocks, a.isIdle}, Counts: &instance.Counts{Registerer: a.metrics, Counters: a.counters, SumGroupMetrics: a.cfg.SumGroupMetrics}, Ingest: a.ingest.intake.Actor, Record: a.record, Move: a.mover.Run,
 		Leader: a.isLeader, Alive: a.alive, Answers: a.responds,
 		SpecVersions: specs{a}.Versions, MayTakeOver: a.store.MayTakeOver,
-		AllKeepAddress:   func() bool { return a.features().Allows(feature.Address) },
-		RestrictFailover: func() bool { return a.features().Allows(feature.FailoverUser) },
-		Logger:           a.log, Registerer: a.metrics, Crashes: a.crashes, Timing: config.ExtraOf(&a.cfg).Timing,
+		Logger: a.log, Registerer: a.metrics, Crashes: a.crashes, Timing: config.ExtraOf(&a.cfg).Timing,
 		Agent: agentparts.Actors{Buckets: a.buckets, Outages: &a.outages, Copies: a.copyParts()},
 	})
 	if err != nil {

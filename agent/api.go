@@ -35,7 +35,7 @@ func serve(ctx context.Context, a *agent) error {
 		S3URL: a.s3URL(), S3Domains: a.cfg.S3Domains, S3Origins: a.cfg.S3CORSOrigins,
 		OtherPasswords: func() []string { return a.acceptedPasswords().Admin },
 		Logger:         a.log, Gatherer: a.metrics, Registerer: a.metrics, Specs: specs{a}, CheckStorage: specs{a}.checkStorage,
-		Features: a.features(), ReadLocal: a.local.read, Offer: a.offerFrame,
+		ReadLocal: a.local.read, Offer: a.offerFrame,
 		Agent: parts,
 	})
 	if err != nil {

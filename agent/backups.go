@@ -13,7 +13,6 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/peers/clocks"
 	"github.com/framedb/framedb/internal/storage/backup"
@@ -78,7 +77,7 @@ func openBackups(_ context.Context, a *agent) error {
 		return err
 	}
 
-	cfg := backup.Config{Metrics: metrics, Logger: a.log, AllowsPacks: func() bool { return a.features().Allows(feature.SQLite) }}
+	cfg := backup.Config{Metrics: metrics, Logger: a.log, Packs: true}
 	a.backups, err = newBackups(a.cfg.BackupTargets, cfg, a.objects.Store)
 	if err != nil {
 		return err

@@ -42,7 +42,7 @@ func openBuckets(_ context.Context, a *agent) error {
 	a.buckets = buckets.New(buckets.Config{
 		Node: a.node, Dir: a.cfg.BodiesDir, DiskLimit: a.storageLimit(a.cfg.BodiesDir), View: a.store.View, Dial: network.Dial,
 		Prover: a.prover, Cache: cache, Stores: stores, Origins: origins, Logger: a.log,
-		HasDatabase: a.hasDatabase, Features: a.features(), Embedded: a.sqliteFiles.At, Alive: a.aliveOnceRegistered, Raft: a.store,
+		HasDatabase: a.hasDatabase, Embedded: a.sqliteFiles.At, Alive: a.aliveOnceRegistered, Raft: a.store,
 		Deployment: a.store.Deployment, ReceiptsDir: a.dir.Join(datadir.ReceiptsDir), AddrFlag: personal.AddrFlag(a.cfg.Personal),
 		IsIdle: watchIdleDirectories(a).IsIdle, Members: memberHost(a), HasMariaDB: a.processes.HasMariaDB,
 		Catalogs: func(ctx context.Context, id wire.FrameDBID, f func(bodies.Catalog) error) error {

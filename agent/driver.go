@@ -61,11 +61,10 @@ func (a *agent) openProcesses(context.Context) error {
 	return nil
 }
 
-// createIndex implements process.Config.CreateIndex. This agent may be rolled back until all have data
-// format 10, and the earlier version would then start servers that refuse their cluster's login.
+// createIndex implements process.Config.CreateIndex.
 func (a *agent) createIndex(name wire.ClusterName) (index uint64, ok bool) {
 	row, exists := a.store.View().Cluster(name)
-	if !exists || !a.features().Allows(feature.Checkpoints) {
+	if !exists {
 		return 0, false
 	}
 	return row.CreateIndex, true

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/framedb/framedb/agent/internal/datadir"
-	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -51,14 +50,4 @@ func keepFormat(a *agent) error {
 		a.log.Warn("the data format cannot be noted, so an older agent would not refuse this data", "err", err)
 	}
 	return datadir.RefuseFormat(a.cfg.DataDir, format)
-}
-
-// features returns a gate that is open from the moment at which the level is recorded.
-func (a *agent) features() feature.Gate {
-	return func(level feature.Level) []wire.NodeName {
-		if a.store.View().FeatureLevel() >= int(level) {
-			return nil
-		}
-		return []wire.NodeName{a.node}
-	}
 }

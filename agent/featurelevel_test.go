@@ -45,14 +45,11 @@ func TestFeatureLevelIsRecordedAlthoughANodeIsDown(t *testing.T) {
 
 	_, err = a.store.Propose(t.Context(), "", state.RegisterNode{Node: wire.Node{Name: "down"}})
 	agenttest.Must(t, err)
-	if a.features().Allows(feature.Latest) {
-		t.Error("got this version's features allowed before its level is recorded")
-	}
 
 	agenttest.Must(t, recordFeatureLevel(t.Context(), a))
 	<-a.hasLevel
-	if got := a.store.View().FeatureLevel(); got != int(feature.Latest) || !a.features().Allows(feature.Latest) {
-		t.Errorf("got the level %d, want %d with its features", got, feature.Latest)
+	if got := a.store.View().FeatureLevel(); got != int(feature.Latest) {
+		t.Errorf("got the level %d, want %d", got, feature.Latest)
 	}
 	if got := dir.Format(); got != feature.Format {
 		t.Errorf("got format %d in the data directory, want %d", got, feature.Format)

@@ -17,7 +17,6 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/agentparts"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/fleet/placement"
 	"github.com/framedb/framedb/internal/frames/clusterpool"
@@ -31,10 +30,9 @@ const ingestFlush = 2 * time.Second
 // ingestAdapter connects the ingest service to the REST API.
 type ingestAdapter struct {
 	*ingest.Service
-	node     wire.NodeName
-	intake   *intake.Intake
-	features feature.Gate
-	queues   *findings.Board
+	node   wire.NodeName
+	intake *intake.Intake
+	queues *findings.Board
 
 	memoryLimit, localLimit int64 // see wire.IngestStatus
 }
@@ -47,7 +45,6 @@ var _ httpapi.Ingest = ingestAdapter{}
 func openIngest(_ context.Context, a *agent) error {
 	a.ingest.node = a.node
 	a.ingest.memoryLimit = a.cfg.IngestMemoryBytes
-	a.ingest.features = a.features()
 	a.ingest.queues = new(findings.Board)
 	a.host.Holds = &placement.Holds{Node: a.node, View: a.store.View, CatchUp: a.store.CatchUp}
 	a.ingest.intake = intake.New(intake.Config{
@@ -112,9 +109,6 @@ type reservation struct {
 
 func (h *reservation) Grow(b []byte, n int) ([]byte, error) { return h.service.Grow(h.Grant, b, n) }
 
-// KeepSubfolders implements httpapi.Ingest.
-func (a ingestAdapter) KeepSubfolders() bool { return a.features.Allows(feature.Subfolders) }
-
 // Take implements httpapi.Ingest.
 func (a ingestAdapter) Take(ctx context.Context, source wire.SourceID, frames []client.Frame, level client.Level, held httpapi.Hold) ([]client.Result, error) {
 	return a.Ingest(ctx, source, frames, ingest.Options{Level: level, Grant: held.(*reservation).Grant})
@@ -168,7 +162,7 @@ func openConsumers(_ context.Context, a *agent) error {
 	a.local = newLocalReader(a)
 	a.consumers = groups.New(groups.Config{
 		Node: a.node, View: a.store.View, Path: pool.Get, Memory: a.frames, Logger: a.log, Registerer: a.metrics, Crashes: a.crashes,
-		ReadLocal: a.local.readForConsumer, Store: a.store, CatchUp: a.store.CatchUp, Demand: &a.demand, Features: a.features(),
+		ReadLocal: a.local.readForConsumer, Store: a.store, CatchUp: a.store.CatchUp, Demand: &a.demand,
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	expiring := a.background("group records", func() error {

@@ -26,7 +26,6 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/thumbnail"
 	"github.com/framedb/framedb/httpapi/internal/traffic"
 	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/fleet/placement"
 	"github.com/framedb/framedb/internal/frames/clusterpool"
 	"github.com/framedb/framedb/internal/peers/catchup"
@@ -75,7 +74,7 @@ func newSharedDeps(cfg *Config) (s sharedDeps, err error) {
 		Planner: s.planner, Unstored: cfg.Unstored, DiscardUnstored: cfg.DiscardUnstored,
 		Node: cfg.Node, Store: cfg.Store, Sync: cfg.Sync, Specs: cfg.Specs, CheckStorage: cfg.CheckStorage, Sentinels: cfg.Sentinels, Backups: cfg.Backups,
 		Nodes: adaptNodes(cfg.Nodes), Consumers: cfg.Consumers, Groups: cfg.Groups, Tokens: cfg.Tokens.inner(), Members: cfg.Members,
-		Clusters: s.clusters, Others: s.peerClient, Stopping: s.stopping, Features: cfg.features(), Buckets: cfg.Agent.Buckets,
+		Clusters: s.clusters, Others: s.peerClient, Stopping: s.stopping, Buckets: cfg.Agent.Buckets,
 		CheckPodDatabase: cfg.Agent.CheckPodDatabase, CopyNodes: cfg.Agent.CopyNodes, IsPersonal: cfg.Agent.IsPersonal,
 	})
 	s.web, err = web.New(web.Config{
@@ -94,17 +93,6 @@ func newSharedDeps(cfg *Config) (s sharedDeps, err error) {
 		Leader: catchup.New(func(ctx context.Context) error { return cfg.Store.CatchUp(ctx) }),
 	})
 	return s, nil
-}
-
-// features returns Features, or a gate that asks the deprecated fields.
-func (cfg *Config) features() feature.Gate {
-	if cfg.Features != nil {
-		return cfg.Features
-	}
-
-	return feature.ByLevel(map[feature.Level]func() []wire.NodeName{
-		feature.Video: cfg.Older, feature.Stages: cfg.BelowFormat4, feature.Fleet: cfg.BelowFormat5,
-	})
 }
 
 // giveUpNode prepares the removal of a lost node, if the configuration has a function for that.
@@ -163,7 +151,7 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 	samples := activity.NewCache(s.clusters, s.listings, cmp.Or(cfg.Agent.ActivityTimeout, activity.Timeout))
 	usage := func(ctx context.Context, id wire.FrameDBID) (int64, error) { return cfg.Objects.Usage(ctx, id) }
 	guard := objectguard.New(objectguard.Config{
-		View: func() *state.View { return cfg.Store.View() }, Memory: samples.Memory, Usage: usage, Features: cfg.features(),
+		View: func() *state.View { return cfg.Store.View() }, Memory: samples.Memory, Usage: usage,
 	})
 	buckets := s3.New(s3.Config{
 		Store: cfg.Store, Objects: cfg.Objects, Tokens: cfg.Tokens.inner(), Logger: cfg.Logger, Web: s.web, Control: s.control, Memory: s.objectMemory,
@@ -173,7 +161,7 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 	jobs := jobapi.New(jobapi.Config{
 		Node: cfg.Node, View: func() *state.View { return cfg.Store.View() }, Alive: s.control.Alive, Buckets: cfg.Agent.Buckets, Logger: cfg.Logger,
 		Store: func(id wire.FrameDBID) *objects.Store { return cfg.Objects.Store(id) }, Web: s.web, Guard: guard, Stopping: s.stopping,
-		Features: cfg.features(), Warning: cfg.Agent.JobWarning, Forward: s.control.ForwardGet, IsPersonal: cfg.Agent.IsPersonal,
+		Warning: cfg.Agent.JobWarning, Forward: s.control.ForwardGet, IsPersonal: cfg.Agent.IsPersonal,
 	})
 	ingest := ingestapi.New(ingestapi.Config{
 		Node: cfg.Node, Store: cfg.Store, Ingest: adaptIngest(cfg.Ingest), Logger: cfg.Logger, Web: s.web, Control: s.control,

@@ -8,7 +8,6 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/kubernetes"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -102,22 +101,6 @@ func TestBucketOnKubernetesGetsTiDBIfItAsksForIt(t *testing.T) {
 		if member.InAgentPod() || len(member.ID) > 37 {
 			t.Errorf("got %s on %q, want TiDB and a name that it allows", member.ID, member.Bodies.Engine)
 		}
-	}
-}
-
-func TestBucketInAnAgentsPodNeedsFormat7(t *testing.T) {
-	a := onKubernetes(t, func(cfg *httpapi.Config) {
-		cfg.Features = feature.ByLevel(map[feature.Level]func() []wire.NodeName{
-			feature.Links: func() []wire.NodeName { return []wire.NodeName{longNode} },
-		})
-	})
-	a.post("/v1/buckets", `{"name": "b", "external": {"address": "db:1"}}`).refused(t, wire.CodeConflict, "node_tag")
-
-	a.registerTags("n1", "t")
-	a.post("/v1/buckets", `{"name": "b"}`).refused(t, wire.CodeConflict, "engine")
-	a.post("/v1/buckets?wait=0s", `{"name": "b", "engine": "tidb"}`)
-	if got, want := a.engines(), "b:t:"; got != want {
-		t.Errorf("got %s, want %s", got, want)
 	}
 }
 

@@ -6,8 +6,6 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/feature"
 )
 
 func bucketRequest(id, fields string) string {
@@ -101,16 +99,4 @@ func TestBucketSharesNoDatabaseWithAnotherInstance(t *testing.T) {
 		t.Error("a refused request has changed something")
 	}
 	a.post("/v1/storage", bucketRequest("b", `"external": {"address": "other:1", "database": "mine"}`)).want(t, 201)
-}
-
-func TestBucketSpecNeedsFormat6OnAllAgents(t *testing.T) {
-	a := newAPI(t, func(cfg *httpapi.Config) {
-		cfg.Features = feature.ByLevel(map[feature.Level]func() []wire.NodeName{
-			feature.Buckets: func() []wire.NodeName { return []wire.NodeName{"n2"} },
-		})
-	}).populate()
-
-	a.post("/v1/storage", bucketRequest("b", `"bodies": {}`)).refused(t, wire.CodeConflict, "bodies")
-	a.do("PATCH", "/v1/storage/disk-1", `{"bodies": {"size": "1Gi"}}`).refused(t, wire.CodeConflict, "bodies")
-	a.post("/v1/storage", bucketRequest("plain", `"exclusive": true`)).want(t, 201)
 }

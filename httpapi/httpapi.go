@@ -20,7 +20,6 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/agentparts"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/peers/deadpeer"
 )
 
@@ -41,22 +40,6 @@ type Config struct {
 	Socket    string // the agent's own unix socket path, for /v1/status
 	SocketDir string
 	StartedAt time.Time
-
-	// Features names the registered agents that lack a feature level. If it is nil, the three
-	// fields below are asked.
-	Features feature.Gate
-	// Older returns the agents that would drop the fields of data format 3. nil means none.
-	//
-	// Deprecated: Features answers for all formats.
-	Older func() []wire.NodeName
-	// BelowFormat4 is the same for the fields of data format 4.
-	//
-	// Deprecated: Features answers for all formats.
-	BelowFormat4 func() []wire.NodeName
-	// BelowFormat5 is the same for data format 5.
-	//
-	// Deprecated: Features answers for all formats.
-	BelowFormat5 func() []wire.NodeName
 
 	// CheckStorage refuses a spec of a persistent instance that the driver cannot deploy. old is
 	// nil for a new instance. A nil function accepts every valid spec.

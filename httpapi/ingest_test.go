@@ -26,7 +26,6 @@ import (
 type fakeIngest struct {
 	known wire.SourceID
 	full  bool // there is no memory
-	older bool // there is an agent of an older version
 	// refuse, if not nil, is what becomes of each frame.
 	refuse *wire.Error
 	// largest, if not zero, bounds a buffer that grows.
@@ -158,8 +157,6 @@ func (in *fakeIngest) FromImages(ctx context.Context, source wire.SourceID, r io
 		}
 	}
 }
-
-func (in *fakeIngest) KeepSubfolders() bool { return !in.older }
 
 func (in *fakeIngest) IngestStatus() wire.IngestStatus {
 	return wire.IngestStatus{Node: "n1", Lanes: []wire.IngestLane{{Source: "cam-1", Target: "tag:node-1", Frames: 7}, {Source: "cam-2", Target: "tag:node-1"}},

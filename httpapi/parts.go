@@ -118,9 +118,6 @@ type Ingest interface {
 	FromStream(ctx context.Context, source wire.SourceID, r io.Reader, level ingest.Level, each func(ingest.Result) error) error
 	FromImages(ctx context.Context, source wire.SourceID, r io.Reader, level ingest.Level, each func(ingest.Result) error) error
 	IngestStatus() wire.IngestStatus
-	// KeepSubfolders reports whether all registered agents know
-	// wire.IngestDirectory.Subfolders. An older agent would drop the field.
-	KeepSubfolders() bool
 }
 
 // Hold is memory reserved for frames.
@@ -159,8 +156,6 @@ type Counters interface {
 type Groups interface {
 	// Committed returns when the consumer groups have the subscriptions that result from cmd.
 	Committed(ctx context.Context, cmd state.Command, index uint64)
-	// CheckRecords returns an ErrConflict that names the agents which cannot record groups.
-	CheckRecords() error
 	// RemoveGroup releases the frames of a group that has no consumers. It calls unrecord to
 	// delete the group's record.
 	RemoveGroup(ctx context.Context, name wire.GroupName, unrecord func() error) (wire.RemovedGroup, error)

@@ -80,15 +80,14 @@ func TestNodeRemovalClearsItsClustersBeforeAProgramGivesThemUp(t *testing.T) {
 	}
 }
 
-func TestDrainOfADeadNodeMarksItsClustersOnceAllAgentsKnowThat(t *testing.T) {
+func TestDrainOfADeadNodeMarksItsClusters(t *testing.T) {
 	for _, c := range []struct {
-		node  wire.NodeName
-		level feature.Level
-		want  bool
-	}{{"n2", feature.Buckets, true}, {"n1", feature.Buckets, false}, {"n2", feature.Fleet, false}} {
+		node wire.NodeName
+		want bool
+	}{{"n2", true}, {"n1", false}} {
 		a := newAPI(t)
 		a.store.applied = nil
-		a.store.must(t, state.RecordFeatureLevel{Level: int(c.level)})
+		a.store.must(t, state.RecordFeatureLevel{Level: int(feature.Latest)})
 		a.store.must(t, state.RegisterNode{Node: wire.Node{Name: c.node, Tags: []wire.NodeTag{"site"}}})
 		a.store.must(t, state.CreateClusters{Names: []wire.ClusterName{"c"}, Spec: wire.ClusterSpec{NodeTag: "site", Replicas: 1, Quorum: 1}})
 		a.store.must(t, state.AssignOwner{Item: state.Item{Cluster: "c"}, Owner: c.node})

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 )
 
 // specVersions has a driver that refuses a priority class together with backup.
@@ -28,7 +27,6 @@ func TestKubernetesSettingsRequireAgentAndDriverSupport(t *testing.T) {
 	a.do("POST", "/v1/clusters", create+`"name":"old"}`).want(t, 201)
 	before := a.store.tables(t)
 	for _, r := range []answer{a.do("POST", "/v1/clusters", create+`"name":"new",`+high), patch("{" + high)} {
-		r.refused(t, wire.CodeConflict, "kubernetes")
 		if message := r.failure(t).Message; !strings.HasSuffix(message, "on n2") {
 			t.Errorf("the refusal does not name the old agent: %s", message)
 		}
@@ -56,10 +54,8 @@ func TestKubernetesSettingsRequireAgentAndDriverSupport(t *testing.T) {
 	}
 }
 
-func TestStoragePodsRequireAgentAndDriverSupport(t *testing.T) {
-	older := []wire.NodeName{"n2"}
+func TestStoragePodsRequireDriverSupport(t *testing.T) {
 	a := newAPI(t, func(c *httpapiConfig) {
-		c.Older = func() []wire.NodeName { return older }
 		c.CheckStorage = func(old, spec *wire.StorageSpec) error {
 			if old != nil && spec.Replicas.TiKV < old.Replicas.TiKV {
 				return wire.InField("replicas.tikv", wire.Errorf(wire.CodeInvalidArgument, "too few"))
@@ -71,13 +67,10 @@ func TestStoragePodsRequireAgentAndDriverSupport(t *testing.T) {
 	patch := func(body string) answer { return a.do("PATCH", "/v1/storage/disk?wait=0s", body) }
 	a.do("POST", "/v1/storage?wait=0s", `{"framedb_id":"disk","node_tag":"node-1","replicas":{"tikv":3}}`)
 	before := a.store.tables(t)
-	a.do("POST", "/v1/storage?wait=0s", `{"framedb_id":"other","node_tag":"node-1",`+pods).refused(t, wire.CodeConflict, "kubernetes")
-	patch("{"+pods).refused(t, wire.CodeConflict, "kubernetes")
 	patch(`{"replicas":{"tikv":2}}`).refused(t, wire.CodeInvalidArgument, "replicas.tikv")
 	if a.store.tables(t) != before || strings.Contains(before, "kubernetes") {
 		t.Errorf("the store has changed, or holds the field: %s", a.store.tables(t))
 	}
-	older = nil
 	if p := decoded[notedStorage](t, patch("{"+pods)); string(p.Kubernetes.Resources) != `{"tikv":{"cpu":4}}` {
 		t.Errorf("the settings were not stored: %+v", p)
 	}
@@ -86,26 +79,11 @@ func TestStoragePodsRequireAgentAndDriverSupport(t *testing.T) {
 	}
 }
 
-func TestExternalFallbacksRequireAgentSupport(t *testing.T) {
-	older := []wire.NodeName{"n2"}
-	a := newAPI(t, func(c *httpapiConfig) {
-		c.Features = func(level feature.Level) []wire.NodeName {
-			if level < feature.Buckets {
-				return nil
-			}
-			return older
-		}
-	})
+func TestExternalFallbacksAreStored(t *testing.T) {
+	a := newAPI(t)
 	const several = `"external":{"address":"a:4000","fallbacks":"b:4000"}}`
 	a.do("POST", "/v1/storage", `{"framedb_id":"disk","node_tag":"node-1","external":{"address":"a:4000"}}`).want(t, 201)
 
-	a.do("POST", "/v1/storage?wait=0s", `{"framedb_id":"other","node_tag":"node-1",`+several).refused(t, wire.CodeConflict, "external.fallbacks")
-	a.do("PATCH", "/v1/storage/disk?wait=0s", "{"+several).refused(t, wire.CodeConflict, "external.fallbacks")
-	if got := a.store.tables(t); strings.Contains(got, "fallbacks") || strings.Contains(got, "other") {
-		t.Errorf("got the store %s, want neither change", got)
-	}
-
-	older = nil
 	if p := decoded[wire.PersistentInstance](t, a.do("PATCH", "/v1/storage/disk?wait=0s", "{"+several)); p.External.Fallbacks != "b:4000" {
 		t.Errorf("got %+v, want the fallback b:4000", p.External)
 	}

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/raftstore/state"
@@ -81,19 +80,6 @@ func TestCameraRefusalChangesNothing(t *testing.T) {
 			t.Error("a refused request changed something")
 		}
 	}
-}
-
-func TestCameraChangesNeedUpgradedAgents(t *testing.T) {
-	t.Parallel()
-	a := newAPI(t, func(c *httpapi.Config) { c.BelowFormat5 = func() []wire.NodeName { return []wire.NodeName{"n2"} } })
-	for _, method := range []string{"POST", "PATCH", "DELETE"} {
-		changeGate(a, method, gateCamera).refused(t, wire.CodeConflict, "camera")
-	}
-	for _, method := range []string{"PUT", "DELETE"} {
-		a.do(method, "/v1/ingestions/gate/record", "{}").refused(t, wire.CodeConflict, "record")
-	}
-	a.do("PUT", "/v1/ingestions/gate?modify_index=0", "{}").refused(t, wire.CodeConflict, "modify_index")
-	putIngestionFrom(a, "127.0.0.1:4000", `{"camera":{"url":"rtsp://127.0.0.1:9"},"on_demand":true}`).refused(t, wire.CodeConflict, "on_demand")
 }
 
 func TestCameraIsAddedOnceAndRemovedWhole(t *testing.T) {
@@ -252,32 +238,14 @@ func TestCameraWithoutRoomLeavesNoMapping(t *testing.T) {
 	a.get("/v1/sources/yard").want(t, 404)
 }
 
-func TestCameraThatIsOnlyRecordedKeepsItsRotationFromFormat7On(t *testing.T) {
+func TestCameraThatIsOnlyRecordedKeepsItsRotation(t *testing.T) {
 	t.Parallel()
-	for level, want := range map[feature.Level]int{feature.Buckets: 0, feature.Links: 90} {
-		a := newAPI(t).populate()
-		a.store.must(t, state.RecordFeatureLevel{Level: int(level)})
-		changeGate(a, "POST", `{"url":"rtsp://127.0.0.1:9","record":"disk-1","rotate":90}`).want(t, 201)
+	a := newAPI(t).populate()
+	a.store.must(t, state.RecordFeatureLevel{Level: int(feature.Latest)})
+	changeGate(a, "POST", `{"url":"rtsp://127.0.0.1:9","record":"disk-1","rotate":90}`).want(t, 201)
 
-		changeGate(a, "PATCH", `{"record_only":true}`).want(t, 200)
-		if got := settingsOfGate(a).Rotate; got != want {
-			t.Errorf("at level %d: got %d degrees, want %d", level, got, want)
-		}
+	changeGate(a, "PATCH", `{"record_only":true}`).want(t, 200)
+	if got := settingsOfGate(a).Rotate; got != 90 {
+		t.Errorf("got %d degrees, want 90", got)
 	}
-}
-
-func TestRotationOfACameraThatIsOnlyRecordedNeedsUpgradedAgents(t *testing.T) {
-	t.Parallel()
-	a := newAPI(t, func(c *httpapi.Config) {
-		c.Features = func(level feature.Level) []wire.NodeName {
-			if level < feature.Links {
-				return nil
-			}
-			return []wire.NodeName{"n2"}
-		}
-	}).populate()
-
-	const camera = `{"url":"rtsp://127.0.0.1:9","record":"disk-1","record_only":true`
-	changeGate(a, "POST", camera+`,"rotate":90}`).refused(t, wire.CodeConflict, "rotate")
-	changeGate(a, "POST", camera+`}`).want(t, 201)
 }

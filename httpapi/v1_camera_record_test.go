@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 )
 
 const gateWithMainStream = `{"url":"rtsp://127.0.0.1:9/sub","record":"disk-1","record_url":"rtsp://u:secret@127.0.0.1:9/secret","record_offset_ms":200}`
@@ -50,31 +49,6 @@ func TestRecordURLIsKeptSecretUntilRecordingEnds(t *testing.T) {
 	a.do("DELETE", "/v1/ingestions/gate/record", "").want(t, 200)
 	wantStored("", 0)
 	changeGate(a, "PATCH", `{"record_url":"rtsp://127.0.0.1:9/secret"}`).refused(t, wire.CodeMissingField, "record")
-}
-
-func TestRecordURLRequiresAgentSupport(t *testing.T) {
-	t.Parallel()
-	var older []wire.NodeName
-	a := newAPI(t, func(c *httpapiConfig) {
-		c.Features = func(level feature.Level) []wire.NodeName {
-			if level < feature.Buckets {
-				return nil
-			}
-			return older
-		}
-	}).populate()
-	older = []wire.NodeName{"n2"}
-
-	before := a.store.tables(t)
-	changeGate(a, "POST", gateWithMainStream).refused(t, wire.CodeConflict, "record_url")
-	const settings = `{"camera":{"url":"rtsp://127.0.0.1:9/sub"},"record":{"instance":"disk-1","url":"rtsp://127.0.0.1:9/main"}}`
-	requestFrom(a, "127.0.0.1:4000", "PUT", "/v1/ingestions/gate", settings).refused(t, wire.CodeConflict, "record.url")
-	if a.store.tables(t) != before {
-		t.Error("a refused request changed something")
-	}
-
-	changeGate(a, "POST", gateCamera).want(t, 201)
-	changeGate(a, "PATCH", `{"record_url":"rtsp://127.0.0.1:9/main"}`).refused(t, wire.CodeConflict, "record_url")
 }
 
 func TestRecordURLEndsWithCameraOfSourceThatStays(t *testing.T) {

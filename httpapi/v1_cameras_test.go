@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/httpapi"
 )
 
 // putIngestionFrom sets the ingestion of cam-1 as a caller with the given address.
@@ -23,17 +22,9 @@ func requestFrom(a *api, from, method, path, body string) answer {
 	return answer{rec.Code, rec.Header(), rec.Body.String()}
 }
 
-func TestCameraNeedsLocalCallerAndUpgradedAgents(t *testing.T) {
-	older := []wire.NodeName{"n2"}
-	a := newAPI(t, func(c *httpapi.Config) { c.Older = func() []wire.NodeName { return older } })
+func TestCameraNeedsALocalCaller(t *testing.T) {
+	a := newAPI(t)
 	const camera, local = `{"camera":{"url":"rtsp://127.0.0.1:9/secret","login":"u:secret"},"fps":5}`, "127.0.0.1:4000"
-	for field, spec := range map[string]string{"camera": camera, "record": `{"record":{"instance":"disk"}}`} {
-		r := putIngestionFrom(a, local, spec)
-		if r.refused(t, wire.CodeConflict, field); !strings.Contains(r.body, "n2") {
-			t.Errorf("the older agent is not named: %s", r.body)
-		}
-	}
-	older = nil
 	putIngestionFrom(a, "192.0.2.1:4000", camera).refused(t, wire.CodeForbidden, "camera")
 	putIngestionFrom(a, local, `{"camera":{"url":"rtsp://127.0.0.1:9","node":"absent"}}`).refused(t, wire.CodeNotFound, "camera.node")
 	for _, r := range []answer{putIngestionFrom(a, local, camera), a.get("/v1/ingestions/cam-1"), a.get("/v1/ingestions")} {
@@ -43,19 +34,10 @@ func TestCameraNeedsLocalCallerAndUpgradedAgents(t *testing.T) {
 	}
 }
 
-func TestCameraFieldsOfFormat4NeedUpgradedAgents(t *testing.T) {
-	older := []wire.NodeName{"n2"}
-	a := newAPI(t, func(c *httpapi.Config) { c.BelowFormat4 = func() []wire.NodeName { return older } })
+func TestCameraKeepsItsAuthorityAndRotation(t *testing.T) {
+	a := newAPI(t)
 	const camera, local = `{"camera":{"url":"rtsps://127.0.0.1:9"`, "127.0.0.1:4000"
 	const ca = `,"ca":"-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"`
-	for field, spec := range map[string]string{
-		"camera.url": `{"camera":{"url":"RTMP://127.0.0.1:9"}}`, "camera.ca": camera + ca + `}}`, "keyframes": camera + `},"keyframes":true}`,
-		"rotate": camera + `},"rotate":90}`, "fit": camera + `},"fit":"pad"}`, "record.only": camera + `},"record":{"instance":"disk","only":true}}`,
-	} {
-		putIngestionFrom(a, local, spec).refused(t, wire.CodeConflict, field)
-	}
-	putIngestionFrom(a, local, camera+`},"fps":5}`).want(t, 200)
-	older = nil
 	if r := putIngestionFrom(a, local, camera+ca+`},"rotate":90}`).want(t, 200); !strings.Contains(r.body, "BEGIN CERTIFICATE") || !strings.Contains(r.body, `"rotate":90`) {
 		t.Errorf("the response is %s", r.body)
 	}

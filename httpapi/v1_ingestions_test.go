@@ -8,13 +8,9 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Subfolders require all agents to be upgraded, because an older one would drop the field.
-func TestSubfoldersWaitForAllAgents(t *testing.T) {
-	a, d := ingestAPI(t)
+func TestIngestionStoresSubfolders(t *testing.T) {
+	a, _ := ingestAPI(t)
 	spec := fmt.Sprintf(`{"directory":{"node":%q,"path":"/in","subfolders":true}}`, a.store.View().Nodes()[0].Name)
-	d.older = true
-	a.do("PUT", "/v1/ingestions/cam-1", spec, "Content-Type", "application/json").refused(t, wire.CodeConflict, "directory.subfolders")
-	d.older = false
 	if got := decoded[wire.Ingestion](t, a.do("PUT", "/v1/ingestions/cam-1", spec, "Content-Type", "application/json").want(t, 200)); !got.Directory.Subfolders {
 		t.Errorf("stored %+v", got)
 	}

@@ -4,20 +4,14 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/httpapi"
 )
 
-func TestPlacedMappingsNeedUpgradedAgents(t *testing.T) {
-	older := []wire.NodeName{"n2"}
-	a := newAPI(t, func(c *httpapi.Config) { c.BelowFormat5 = func() []wire.NodeName { return older } }).populate()
+func TestPlacedIsChangedInARequestOfItsOwn(t *testing.T) {
+	a := newAPI(t).populate()
 	create := endpoint{method: "POST", path: "/v1/sources/new/mappings"}
 	update := endpoint{method: "PATCH", path: "/v1/sources/cam-1/mappings/node-1"}
 	const placed = `{"node_tag":"node-1","cluster":"beta","placed":true}`
 
-	a.call(create, placed).refused(t, wire.CodeConflict, "placed")
-	a.call(update, `{"placed":true}`).refused(t, wire.CodeConflict, "placed")
-
-	older = nil
 	a.call(create, placed).want(t, 201)
 	a.call(update, `{"placed":true}`).want(t, 200)
 	a.call(update, `{"placed":true,"cluster":"beta"}`).refused(t, wire.CodeInvalidArgument, "placed")

@@ -10,30 +10,17 @@ import (
 	"github.com/framedb/framedb/actors/groups/internal/plan"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/frames/groupstore"
 )
 
-// checkData refuses named data that the frame cannot take, or that an agent would not understand.
+// checkData refuses named data that the frame cannot take.
 //
-// Errors: ErrConflict, ErrInvalidArgument, ErrTooLarge.
+// Errors: ErrInvalidArgument, ErrTooLarge.
 func (h *Hub) checkData(d *groupstore.Delivery, changes []wire.NamedData) error {
 	if len(changes) == 0 {
 		return nil
 	}
-	if err := h.checkFleet(); err != nil {
-		return err
-	}
 	return groupstore.CheckData(d, changes)
-}
-
-// checkFleet returns an ErrConflict that names the agents which do not know named data. It runs for
-// each frame, so it does not ask gossip once the level is recorded.
-func (h *Hub) checkFleet() error {
-	if h.cfg.View().HasFleet() {
-		return nil
-	}
-	return h.cfg.Features.Require(feature.Fleet, "data", "named data")
 }
 
 // answerGet sends the named data of a frame.

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 )
 
 func withMask(id string) *wire.Forward {
@@ -40,23 +39,15 @@ func TestDataIsRefusedWithoutEndingTheConnection(t *testing.T) {
 	}
 }
 
-func TestDataNeedsNewAgentsAndATokenForTheStage(t *testing.T) {
+func TestDataNeedsATokenForTheStage(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, "cam-1")
-	older := []wire.NodeName{"node-7"}
-	fx.cfg.Features = feature.ByLevel(map[feature.Level]func() []wire.NodeName{
-		feature.Fleet: func() []wire.NodeName { return older },
-	})
 	stage := fx.join(wire.Consume{Sources: []string{"cam-1"}, Group: "d", Forward: true})
 	defer stage.Close(false)
 	fx.put("cam-1", 1)
 	_, ids := fx.take(stage, 1)
 
-	if err := stage.forward(t.Context(), withMask(ids[0]), nil); !errors.Is(err, wire.ErrConflict) || !strings.Contains(err.Error(), "node-7") {
-		t.Errorf("got %v, want a conflict that names node-7", err)
-	}
-
-	older, stage.writable = nil, []string{"cam-1"}
+	stage.writable = []string{"cam-1"}
 	if err := stage.forward(t.Context(), withMask(ids[0]), nil); !errors.Is(err, wire.ErrForbidden) {
 		t.Errorf("got %v, want ErrForbidden", err)
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/framedb/framedb/actors/groups/internal/plan"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/buffers"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/frames/groupstore"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -51,9 +50,7 @@ func (c *Consumer) forward(ctx context.Context, f *wire.Forward, buffer *buffers
 	c.prepareRecording(ctx, v, target)
 
 	step := &membership.Forwarding{Target: target, Buffer: buffer, Forwarding: groupstore.Forwarding{Mark: d.Mark, To: target.Source, Format: d.Format, Meta: meta, Data: f.Data}}
-	if c.hub.checkFleet() == nil { // an older agent would not hand on the frames that wait
-		step.OrderWait = orderWait
-	}
+	step.OrderWait = orderWait
 	m.BeginForward(step)
 	err = c.awaitUpdates(ctx)
 	if err := m.EndForward(step, f.ID, &h, err); err != nil {
@@ -157,11 +154,6 @@ func (h *Hub) admitStage(ctx context.Context, in *wire.Consume) error {
 		return err
 	}
 	return wire.Errorf(wire.CodeUnavailable, "the stage %s cannot begin until the agents have a leader, which maps its sources: %v", in.Group, err)
-}
-
-// checkStages returns an ErrConflict that names the agents which do not know stages.
-func (h *Hub) checkStages() error {
-	return h.cfg.Features.Require(feature.Stages, "forward", "stages")
 }
 
 // skippedNotes returns a note about the consumer's sources that its stage skips. g may be nil.

@@ -19,7 +19,6 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/buffers"
 	"github.com/framedb/framedb/internal/crashlog"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/peers/catchup"
 	"github.com/framedb/framedb/internal/video/demand"
 	"github.com/framedb/framedb/raftstore/state"
@@ -34,21 +33,6 @@ type Config struct {
 	// CatchUp returns once View contains all that any agent acknowledged before the call; nil if
 	// it always does.
 	CatchUp func(context.Context) error
-	// Features names the registered agents that lack a feature level. If it is nil, the three
-	// fields below are asked.
-	Features feature.Gate
-	// Older returns the registered agents that cannot store the records of groups (data format 2); nil for none.
-	//
-	// Deprecated: Features answers for all formats.
-	Older func() []wire.NodeName
-	// BelowFormat4 is the same for stages.
-	//
-	// Deprecated: Features answers for all formats.
-	BelowFormat4 func() []wire.NodeName
-	// BelowFormat5 is the same for named data, and for the order behind a stage with spread.
-	//
-	// Deprecated: Features answers for all formats.
-	BelowFormat5 func() []wire.NodeName
 	// Path returns the client of a cluster.
 	Path func(v *state.View, name wire.ClusterName) (*frames.Cluster, error)
 	// Memory serves frames to consumers on this node; nil disables shared memory.
@@ -96,11 +80,6 @@ func New(cfg Config) *Hub {
 	}
 	if cfg.Demand == nil {
 		cfg.Demand = &demand.Consumers{}
-	}
-	if cfg.Features == nil {
-		cfg.Features = feature.ByLevel(map[feature.Level]func() []wire.NodeName{
-			feature.Groups: cfg.Older, feature.Stages: cfg.BelowFormat4, feature.Fleet: cfg.BelowFormat5,
-		})
 	}
 	h := &Hub{cfg: cfg, clusterTimeout: timing.ClusterTimeout, recordTimeout: recordTimeout, patience: membership.Patience{Healthy: membership.HealthyPatience, Slow: membership.SlowPatience}, leader: catchup.New(cfg.CatchUp), metrics: newHubMetrics(cfg), listeners: map[*frames.Cluster]*listener{}}
 	h.ctx, h.stop = context.WithCancel(context.Background())

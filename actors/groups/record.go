@@ -11,7 +11,6 @@ import (
 	"github.com/framedb/framedb/actors/groups/internal/records"
 	"github.com/framedb/framedb/actors/groups/internal/timing"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -28,15 +27,6 @@ const (
 
 // Store is the part of raftstore.Store that the groups use.
 type Store records.Store
-
-// CheckRecords returns an ErrConflict that names the agents which cannot store the records
-// of groups. If there is a record, all of them could when it was made.
-func (h *Hub) CheckRecords() error {
-	if h.cfg.View().HasGroups() {
-		return nil
-	}
-	return h.cfg.Features.Require(feature.Groups, "", "recorded groups")
-}
 
 // overridden applies the settings of a permanent group to a consumer's request. It returns
 // a note for each setting that the consumer gave differently.
@@ -77,14 +67,6 @@ func disagrees(g *state.Group, in *wire.Consume) bool {
 
 // record proposes what a consumer asks for. accepted says that Redis has accepted its settings.
 func (h *Hub) record(ctx context.Context, in *wire.Consume, accepted bool) error {
-	if err := h.CheckRecords(); err != nil {
-		return err
-	}
-	if g := recordOf(h.cfg.View(), in); in.Forward && (g == nil || !g.Forward) {
-		if err := h.checkStages(); err != nil {
-			return err
-		}
-	}
 	cmd := h.joinCommand(in)
 	cmd.Accepted = accepted
 	return records.Propose(ctx, h.cfg.Store, cmd)

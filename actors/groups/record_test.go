@@ -12,7 +12,6 @@ import (
 	"github.com/framedb/framedb/actors/groups/internal/keeper"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/frames/clusterpool"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/raftstore/state"
@@ -81,22 +80,6 @@ func TestConsumerNeedsNoLeader(t *testing.T) {
 	fx.awaitRecord("none")
 	fx.state.Refuse(nil)
 	fx.awaitRecord("[cam-*] []")
-}
-
-func TestGroupRecordsRequireUpgradedAgents(t *testing.T) {
-	t.Parallel()
-	fx := newFixture(t, "cam-1")
-	fx.cfg.Features = lacking(feature.Groups, "n2", "n3")
-	c := fx.join(recorder("cam-*"))
-	fx.put("cam-1", 1)
-	fx.want(c, 1)
-	c.Close(false)
-	fx.awaitRecord("none")
-	if err := fx.CheckRecords(); !errors.Is(err, wire.ErrConflict) || !strings.Contains(err.Error(), "n2, n3") {
-		t.Errorf("got %v", err)
-	}
-	fx.create(1, "cam-1")
-	fx.must(fx.CheckRecords()) // gossip has not seen them since they agreed to that record
 }
 
 func TestRefusedConsumerDoesNotChangeGroupRecord(t *testing.T) {

@@ -61,9 +61,6 @@ func (c *Consumer) reportUnmapped(v *state.View) bool {
 			clusters = append(clusters, cluster.Name)
 		}
 	}
-	if c.hub.checkStages() != nil { // older agents would ignore the report
-		return true
-	}
 	return c.takePositions(c.ctx, v, clusters, func(former wire.ClusterName, source wire.SourceID) bool {
 		return plan.Matches(c.spec.Sources, source) && !slices.ContainsFunc(v.MappingsOf(source), func(m *wire.Mapping) bool { return m.Cluster == former })
 	}, func(ctx context.Context, former wire.ClusterName, sources []wire.SourceID) error {

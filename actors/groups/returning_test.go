@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -54,18 +53,4 @@ func TestReturningGroupCountsFramesOfSourceThatComesBackToItsCluster(t *testing.
 	if f := a.want(c, 3); !f.Restarted || f.Dropped != 2 {
 		t.Errorf("got %+v, want a restart and two drops", f)
 	}
-}
-
-// Older agents would apply the report differently.
-func TestReturningGroupLeavesNoReportBesideOlderAgents(t *testing.T) {
-	t.Parallel()
-	a, _ := newExpiredGroup(t)
-	a.cfg.Features = lacking(feature.Stages, "n2")
-	c := a.join(recorder("cam-*"))
-	defer c.Close(false)
-	c.reportUnmapped(a.state.View())
-	if got := a.state.View().Handovers("g"); len(got) > 0 {
-		t.Errorf("the store has %+v", got[0])
-	}
-	a.awaitKeys(positionsPrefix+"g", 1)
 }

@@ -84,11 +84,9 @@ func (o *Observation) anyStopped() bool {
 	return slices.ContainsFunc(o.Members, func(m Member) bool { return !m.Redis.Running })
 }
 
-// reportAddress adds the stable address to a status, unless an agent of an older
-// version would drop the field.
+// reportAddress adds the stable address to a status.
 func (w *worker) reportAddress(s *wire.ClusterStatus) {
-	at := w.cfg.Record.past.stable
-	if at.Port != 0 && (s.StableAddress.Port != 0 || w.cfg.AllKeepAddress()) {
+	if at := w.cfg.Record.past.stable; at.Port != 0 {
 		s.StableAddress = at
 	}
 }

@@ -69,14 +69,8 @@ type Config struct {
 	Epoch uint64
 	Begin time.Time
 	Lease Lease
-	// RestrictFailover reports whether all agents start failovers as a dedicated Sentinel
-	// user, so that the command can be denied to all other users. Nil means false.
-	RestrictFailover func() bool
 
-	// AllKeepAddress reports whether every registered agent knows the field
-	// wire.ClusterStatus.StableAddress.
-	AllKeepAddress func() bool
-	// AllKeepLoss reports the same of wire.ClusterStatus.DataLoss. Nil means false.
+	// AllKeepLoss reports whether all agents know wire.ClusterStatus.DataLoss. Nil means false.
 	AllKeepLoss func() bool
 	// SettleSocket is passed to the publisher as routing.Config.BeforeChanges.
 	SettleSocket func(context.Context, wire.ClusterName)

@@ -27,9 +27,6 @@ type Input struct {
 	Stored []wire.Instance
 	// Serves is true when the node has chosen this cluster for its tag's socket.
 	Serves bool
-	// RestrictFailover is true when no agent needs the deployment's password for
-	// SENTINEL FAILOVER.
-	RestrictFailover bool
 	// MaySurge allows a temporary second member. It requires a driver with a scheduler, which
 	// starts the member only on a node with enough memory.
 	MaySurge bool

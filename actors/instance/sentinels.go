@@ -24,22 +24,13 @@ func (p *planner) setSentinels() {
 		if m.Says.InfoPeriod > infoPeriod.Milliseconds() {
 			set.InfoPeriod = infoPeriod
 		}
-		if want := p.failoverPermission(); m.Says.Failover != "" && m.Says.Failover != want {
-			set.Failover = want
+		if m.Says.Failover == sentinel.Allowed { // SENTINEL FAILOVER can lose writes
+			set.Failover = sentinel.Denied
 		}
 		if len(set.Options) > 0 || set.InfoPeriod != 0 || set.Failover != "" {
 			p.do(set)
 		}
 	}
-}
-
-// failoverPermission decides whether the deployment's password may run SENTINEL FAILOVER.
-// The command can lose writes, so it is denied unless an agent needs it.
-func (p *planner) failoverPermission() sentinel.Permission {
-	if p.RestrictFailover {
-		return sentinel.Denied
-	}
-	return sentinel.Allowed
 }
 
 func (p *planner) sentinelOptions(r *sentinel.Report) map[string]string {

@@ -126,11 +126,10 @@ func (w *worker) input() (Input, bool) {
 	}
 	in := Input{
 		Cluster: *row, Past: w.cfg.Record.past,
-		MaySurge:         !w.cfg.Driver.NodeBound(),
-		Serves:           w.cfg.Tags.Serves(row.NodeTag, row.Name),
-		RestrictFailover: w.cfg.RestrictFailover != nil && w.cfg.RestrictFailover(),
-		stamps:           view.FeatureLevel() >= int(feature.Stamps),
-		sharedStamp:      w.cfg.Record.stamper.shared,
+		MaySurge:    !w.cfg.Driver.NodeBound(),
+		Serves:      w.cfg.Tags.Serves(row.NodeTag, row.Name),
+		stamps:      view.FeatureLevel() >= int(feature.Stamps),
+		sharedStamp: w.cfg.Record.stamper.shared,
 	}
 	if len(w.grouped.Read(view, w.cfg.Cluster)) > 0 {
 		withEvents(&in.Cluster.ClusterSpec)

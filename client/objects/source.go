@@ -14,8 +14,7 @@ const (
 	// MaxSize is the maximum size of an object outside a bucket, in bytes. It protects the database
 	// from a runaway writer; the layouts allow more.
 	MaxSize = 10 << 30
-	// MaxBucketSize is the maximum size of an object in a bucket. Above MaxSize, all agents must
-	// know data format 13.
+	// MaxBucketSize is the maximum size of an object in a bucket.
 	MaxBucketSize = 64 << 30
 )
 
@@ -31,7 +30,6 @@ type Source struct {
 	err  error // sticky error, including io.EOF
 
 	limit int64
-	admit func() error // decides once whether limit rises to MaxBucketSize; may be nil
 }
 
 func newSource(r io.Reader, opts PutOptions) *Source {
@@ -43,28 +41,16 @@ func newSource(r io.Reader, opts PutOptions) *Source {
 }
 
 // AllowBucketSize lets the object have up to MaxBucketSize instead of MaxSize. A backend calls it
-// before its first read. admit may be nil. Otherwise it is called once, and only for an object above
-// MaxSize, which its error refuses.
+// before its first read.
 //
-// Errors: ErrTooLarge or admit's, if the announced size is refused.
-func (s *Source) AllowBucketSize(admit func() error) error {
-	if admit == nil {
-		s.limit = MaxBucketSize
-	}
-	s.admit = admit
+// Errors: ErrTooLarge, if the announced size is above that.
+func (s *Source) AllowBucketSize() error {
+	s.limit = MaxBucketSize
 	return s.checkSize(s.size)
 }
 
 // checkSize returns a sticky error if the object may not have size bytes.
 func (s *Source) checkSize(size int64) error {
-	if s.err != nil || size <= s.limit {
-		return s.err
-	}
-
-	if s.admit != nil {
-		s.err = s.admit()
-		s.limit, s.admit = MaxBucketSize, nil
-	}
 	if s.err == nil && size > s.limit {
 		s.err = tooLarge()
 	}

@@ -18,22 +18,14 @@ type sizeCase struct {
 }
 
 func sizeCases() []sizeCase {
-	errOlderAgent := errors.New("an agent is too old")
-
 	rows := func(*Source) error { return nil }
-	bucket := func(s *Source) error { return s.AllowBucketSize(nil) }
-	upgraded := func(s *Source) error { return s.AllowBucketSize(func() error { return nil }) }
-	older := func(s *Source) error { return s.AllowBucketSize(func() error { return errOlderAgent }) }
+	bucket := (*Source).AllowBucketSize
 
 	return []sizeCase{
 		{"rows at their limit", MaxSize, rows, nil},
 		{"rows above their limit", MaxSize + 1, rows, wire.ErrTooLarge},
 		{"a bucket at its limit", MaxBucketSize, bucket, nil},
 		{"a bucket above its limit", MaxBucketSize + 1, bucket, wire.ErrTooLarge},
-		{"an admitted object", MaxBucketSize, upgraded, nil},
-		{"an admitted object above the limit", MaxBucketSize + 1, upgraded, wire.ErrTooLarge},
-		{"an object that needs no admission", MaxSize, older, nil},
-		{"an object that is not admitted", MaxSize + 1, older, errOlderAgent},
 	}
 }
 

@@ -21,34 +21,6 @@ var (
 	ErrInProgress = errors.New("a failover is in progress")
 )
 
-// Failover makes the first Sentinel that answers start a failover, without
-// asking the others for agreement. It returns when the failover has started,
-// not when it is done. Sentinels that agents manage refuse it with
-// ErrInvalidArgument, because it can lose writes: use FailoverCluster of package
-// client there.
-//
-// Errors: ErrNoGoodReplica, ErrInProgress, ErrUnavailable (none answers),
-// ctx.Err(). After ErrUnavailable a failover may still have begun.
-func (c *Client) Failover(ctx context.Context, sentinels []wire.Endpoint) error {
-	last := error(wire.Errorf(wire.CodeUnavailable, "no Sentinel is known"))
-	for _, r := range c.reportsByLatency(ctx, sentinels) {
-		if last = r.Err; last != nil {
-			continue
-		}
-		last = c.command(ctx, r.Sentinel, "FAILOVER", wire.MasterName)
-		if !errors.Is(last, wire.ErrUnavailable) {
-			break
-		}
-	}
-	if ctx.Err() != nil {
-		return ctx.Err()
-	}
-	if last != nil {
-		return fmt.Errorf("start a failover: %w", last)
-	}
-	return nil
-}
-
 // reportsByLatency returns the Sentinels' reports, fastest first, so that the timeouts of
 // dead ones do not add up.
 func (c *Client) reportsByLatency(ctx context.Context, sentinels []wire.Endpoint) []Report {

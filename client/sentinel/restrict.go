@@ -53,8 +53,8 @@ func (c *Client) SetFailoverPermission(ctx context.Context, sentinel wire.Endpoi
 	return c.do(ctx, sentinel, "ACL", "SETUSER", sharedUser, rule)
 }
 
-// FailoverAsAgent is like Failover, but works regardless of SetFailoverPermission. The
-// caller must first ensure that the master accepts no writes. The command is sent at most
+// FailoverAsAgent makes the first Sentinel that answers start a failover, regardless of SetFailoverPermission.
+// The caller must first ensure that the master accepts no writes. The command is sent at most
 // once, so that two Sentinels never promote different replicas.
 //
 // Errors: ErrOutcomeUnknown (a failover may have begun), ErrInProgress. After any

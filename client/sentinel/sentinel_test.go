@@ -278,19 +278,19 @@ func TestFailoverRefusalsAreTyped(t *testing.T) {
 	t.Parallel()
 	single := redistest.StartCluster(t, 1)
 	c := newClient(t)
-	err := c.Failover(t.Context(), single.Sentinels())
+	err := c.FailoverAsAgent(t.Context(), single.Sentinels())
 	if !errors.Is(err, sentinel.ErrNoGoodReplica) || !errors.Is(err, wire.ErrConflict) {
 		t.Errorf("without replicas: got %v", err)
 	}
 	cluster := redistest.StartCluster(t, 2)
 	sentinels := append([]wire.Endpoint{{Host: "127.0.0.1", Port: 1}, redistest.Silent(t)}, cluster.Sentinels()[0])
-	if err := c.Failover(t.Context(), sentinels); err != nil {
+	if err := c.FailoverAsAgent(t.Context(), sentinels); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.Failover(t.Context(), sentinels); !errors.Is(err, sentinel.ErrInProgress) {
+	if err := c.FailoverAsAgent(t.Context(), sentinels); !errors.Is(err, sentinel.ErrInProgress) {
 		t.Errorf("a second one: got %v", err)
 	}
-	if err := c.Failover(t.Context(), sentinels[:1]); !errors.Is(err, wire.ErrUnavailable) {
+	if err := c.FailoverAsAgent(t.Context(), sentinels[:1]); !errors.Is(err, wire.ErrUnavailable) {
 		t.Errorf("no Sentinel: got %v", err)
 	}
 }

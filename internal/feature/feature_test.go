@@ -1,13 +1,10 @@
 package feature_test
 
 import (
-	"errors"
 	"net/http"
 	"slices"
-	"strings"
 	"testing"
 
-	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/feature"
 )
 
@@ -52,32 +49,6 @@ func TestIsOlderAgentJudgesOnlyAnAgentsAnswer(t *testing.T) {
 	} {
 		if got := feature.IsOlderAgent(&http.Response{StatusCode: c.status, Header: c.header}); got != c.want {
 			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
-		}
-	}
-}
-
-func TestGateRefusesWithTheAgentsToUpgrade(t *testing.T) {
-	gate := feature.ByLevel(map[feature.Level]func() []wire.NodeName{
-		feature.Video:  nil,
-		feature.Stages: func() []wire.NodeName { return []wire.NodeName{"n2", "n3"} },
-	})
-
-	for _, level := range []feature.Level{feature.Groups, feature.Video} {
-		if err := gate.Require(level, "camera", "it"); err != nil || !gate.Allows(level) {
-			t.Errorf("level %d: got a refusal (%v), want none", level, err)
-		}
-	}
-	if gate.Allows(feature.Stages) {
-		t.Error("got stages allowed, want them refused")
-	}
-
-	const want = "every agent must support stages: first upgrade, start or remove the agents on n2, n3"
-	for _, field := range []string{"", "forward"} {
-		err := gate.Require(feature.Stages, field, "stages")
-
-		refusal, _ := errors.AsType[*wire.Error](err)
-		if !errors.Is(err, wire.ErrConflict) || refusal.Field != field || !strings.HasSuffix(err.Error(), want) {
-			t.Errorf("got %v, want a conflict in the field %q: %s", err, field, want)
 		}
 	}
 }

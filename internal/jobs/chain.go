@@ -8,7 +8,6 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/storage/bodies"
 )
@@ -137,11 +136,6 @@ func (s selection) resultsAndLack(ctx context.Context, lastRun wire.JobSelection
 func (p pair) withSource() *bodies.Entry {
 	p.result.Source = sourceOf(p)
 	return p.result
-}
-
-// checkSource refuses the source while an agent may coordinate or read a job that ignores it.
-func (s *Service) checkSource() error {
-	return s.cfg.Features.Require(feature.SQLite, "source", "the source of an item")
 }
 
 // markReadsSource gives a job the format that older agents refuse, before its first result depends on a source.

@@ -6,7 +6,6 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/session"
 	"github.com/framedb/framedb/internal/storage/bodies"
@@ -43,10 +42,7 @@ func (s *Service) allowCheckpoints(d *definition, hello *jobwire.Hello) error {
 	}
 
 	d.Checkpointed = []string{d.Version}
-	if hello.Rows || hello.Frames != nil {
-		return s.cfg.Features.Require(feature.Tables, "checkpoint_dir", "checkpoint_dir for rows and frames")
-	}
-	return s.cfg.Features.Require(feature.Checkpoints, "checkpoint_dir", "checkpoint_dir")
+	return nil
 }
 
 // CheckNoCheckpoints refuses a caller that would delete results, and does not have the job's checkpoint directory.

@@ -7,7 +7,6 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/dirbucket"
@@ -39,7 +38,7 @@ func (s *Service) allowFiles(id ID, d *definition) error {
 	if s.directoryLink(id.Bucket) == nil || jobwire.FirstKey(d.Folder) != dirbucket.Folder {
 		return wire.InField("files", wire.Errorf(wire.CodeInvalidArgument, "it is for a job on a directory: select a bucket's objects with include"))
 	}
-	return cmp.Or(checkSelection(d.JobSelection), s.cfg.Features.Require(feature.Tables, "files", "a job on a file or a pattern"))
+	return checkSelection(d.JobSelection)
 }
 
 func (d *definition) files() glob.Pattern { return glob.Pattern(d.Files) }

@@ -107,12 +107,7 @@ func (b bucket) discardFormerParts(ctx context.Context, d *definition) error {
 		return nil
 	}
 
-	folders := partsFolders(d.Name)
-	if b.service.keepsAnswers() {
-		folders = []string{jobwire.PartialFolder(d.Name)}
-	}
-
-	return b.discardIn(ctx, folders, func(entry *bodies.Entry) bool {
+	return b.discardIn(ctx, []string{jobwire.PartialFolder(d.Name)}, func(entry *bodies.Entry) bool {
 		return entry.User[metaVersion] != d.Version && !d.isPartialOfRecording(entry)
 	})
 }

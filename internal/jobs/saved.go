@@ -11,16 +11,12 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/schedule"
 	"github.com/framedb/framedb/internal/storage/bodies"
 )
 
 // Saved answers outlive results and versions. Only redo, prune, remove and their input's expiry delete them.
-
-// keepsAnswers is false while an agent may discard saved answers, so that saving all of them would be wasted.
-func (s *Service) keepsAnswers() bool { return s.cfg.Features.Allows(feature.Checkpoints) }
 
 // savedOf returns the objects with an input's saved answers, of all versions.
 func (b bucket) savedOf(ctx context.Context, name wire.JobName, input objects.Key) (saved []*bodies.Entry, err error) {

@@ -7,8 +7,6 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 )
 
@@ -17,25 +15,6 @@ func TestSavedAnswers(t *testing.T) {
 		"OutliveVersionsUntilTheirOwnRedo": testSavedOfVersions,
 		"AreCopiedOnceFromAnUnsavedResult": testRescuedResult,
 		"ExpireWithTheirInput":             testExpiryOfSaved,
-	})
-}
-
-func TestSavedAnswersBesideAnOlderAgent(t *testing.T) {
-	runCases(t, map[string]func(*fixture){"AreDiscarded": func(fx *fixture) {
-		fx.putDocs("a")
-		if parts := fx.answerRows("1", "one"); parts.Kept {
-			fx.t.Error("the item promises that saved answers are kept")
-		}
-		fx.answerRows("2", "two")
-		fx.wantParts()
-		fx.connect("corpus/whole", jobwire.Hello{Folder: "docs/", CheckpointDir: true}).refused("checkpoint_dir", "older")
-	}}, func(cfg *httpapi.Config) {
-		cfg.Features = func(level feature.Level) []wire.NodeName {
-			if level < feature.Checkpoints {
-				return nil
-			}
-			return []wire.NodeName{"older"}
-		}
 	})
 }
 

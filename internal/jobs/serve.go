@@ -8,7 +8,6 @@ import (
 	"net"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/jobs/functions"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/notes"
@@ -59,27 +58,6 @@ func (s *Service) Serve(ctx context.Context, w Worker) {
 // open checks what a worker asks for, and returns the parts through which its session uses the job.
 func (s *Service) open(w Worker, hello *jobwire.Hello) (session.Job, error) {
 	d, err := definitionOf(w.Job.Name, hello)
-	if err == nil && len(hello.Exclude) > 0 {
-		err = s.cfg.Features.Require(feature.Links, "exclude", "exclude") // any agent may coordinate
-	}
-	if err == nil && hello.Kind != "" {
-		err = s.cfg.Features.Require(feature.SQLite, "kind", "kind")
-	}
-	if err == nil && hello.Kind == wire.KindTable {
-		err = s.cfg.Features.Require(feature.Checkpoints, "kind", "the kind table")
-	}
-	if err == nil && hello.RowOptions != "" {
-		err = s.cfg.Features.Require(feature.Checkpoints, "rows", "an option in rows")
-	}
-	if err == nil && hello.MaxOutageMS > 0 {
-		err = s.cfg.Features.Require(feature.SQLite, "max_outage", "max_outage")
-	}
-	if err == nil && hello.Frames != nil {
-		err = s.cfg.Features.Require(feature.Links, "fps", "fps")
-	}
-	if err == nil && hello.Rows {
-		err = s.cfg.Features.Require(feature.SQLite, "rows", "rows=True")
-	}
 	if err != nil {
 		return session.Job{}, err
 	}
@@ -100,8 +78,7 @@ func (s *Service) open(w Worker, hello *jobwire.Hello) (session.Job, error) {
 		return session.Job{}, err
 	}
 
-	// A job on frames also works without saved parts, as it must until all agents know them.
-	d.Parts = hello.Rows || (hello.Parts && s.cfg.Features.Allows(feature.SQLite))
+	d.Parts = hello.Rows || hello.Parts
 	d.Format = d.format()
 
 	results := &workerResults{Worker: w, service: s, definition: &d, function: function, keepMS: hello.KeepMS}
@@ -109,9 +86,7 @@ func (s *Service) open(w Worker, hello *jobwire.Hello) (session.Job, error) {
 		Control: &workerControl{Worker: w, service: s, definition: &d, function: function, onlyRestores: hello.Restore},
 		Inputs:  workerInputs{service: s},
 		Results: results,
-
-		CheckSource: s.checkSource,
-		PathOf:      s.pathsFor(w, &d),
+		PathOf:  s.pathsFor(w, &d),
 	}
 	if d.Parts {
 		job.Parts = workerParts{results}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -76,12 +75,7 @@ func (w workerParts) prepare(
 		found.Saved = w.prefixOfSaved(ctx, t)
 	}
 
-	found.Kept = w.results.service.keepsAnswers()
-	found.WithResult = found.Kept && d.Rows
-	if !found.Kept {
-		return found, nil
-	}
-
+	found.Kept, found.WithResult = true, d.Rows
 	w.bucket(t.Bucket).expireSaved(ctx, saved, t.Expires)
 	return found, w.rescue(ctx, t, &previous, saved)
 }
@@ -181,17 +175,13 @@ func (w workerParts) DiscardPrevious(ctx context.Context, t *schedule.Task) {
 }
 
 func (w workerParts) Discard(ctx context.Context, t *schedule.Task) {
+	if !mayHavePartial(w.name(), t.Key) {
+		return
+	}
+
 	b := w.bucket(t.Bucket)
-
-	var partialErr, savedErr error
-	if mayHavePartial(w.name(), t.Key) {
-		partialErr = b.store().Delete(ctx, partialKey(w.name(), t.Key), objects.Condition{})
-	}
-	if !b.service.keepsAnswers() {
-		_, savedErr = b.deleteAll(ctx, b.objects(ctx, savedPrefix(w.name(), t.Key), "", nil))
-	}
-
-	if err := errors.Join(ignore(partialErr, wire.ErrNotFound), savedErr); err != nil && ctx.Err() == nil {
+	err := b.store().Delete(ctx, partialKey(w.name(), t.Key), objects.Condition{})
+	if ignore(err, wire.ErrNotFound) != nil && ctx.Err() == nil {
 		b.service.cfg.Logger.Warn("the saved parts of a finished object stay until the job is pruned", "job", w.results.Job, "error", err)
 	}
 }

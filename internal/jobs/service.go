@@ -19,7 +19,6 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/jobs/keysource"
 	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/storage/bodies"
@@ -48,8 +47,7 @@ type Config struct {
 	// PassedContent is that of buckets.Service.
 	PassedContent func(context.Context, buckets.Version) objects.Sum
 	// Spool returns a file for a result that cannot be stored at once.
-	Spool    func() (*buckets.Spool, error)
-	Features feature.Gate
+	Spool func() (*buckets.Spool, error)
 	// IsPersonal is true for a user's own agent.
 	IsPersonal bool
 	// Links may be nil.

@@ -5,7 +5,6 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 )
 
@@ -16,7 +15,7 @@ func (s *Service) allowShard(d *definition, shard jobwire.Shard) error {
 	}
 
 	d.Shard = shard
-	return s.cfg.Features.Require(feature.Tables, "shard", "shard") // any agent may coordinate
+	return nil
 }
 
 // isInShard is always true for a later step, which passes its shard on to the first one.

@@ -21,7 +21,7 @@ func (b *Backend) Put(ctx context.Context, key objects.Key, src *objects.Source,
 	if opts.UserAtEnd != nil {
 		return info, wire.Errorf(wire.CodeForbidden, "the REST API does not accept metadata after the last byte")
 	}
-	if err := src.AllowBucketSize(nil); err != nil { // the agent knows the instance's own limit
+	if err := src.AllowBucketSize(); err != nil { // the agent knows the instance's own limit
 		return info, err
 	}
 	if info, isDone, err := b.putLocally(ctx, key, src, opts); isDone {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/internal/storage/copies"
 	"github.com/framedb/framedb/raftstore/state"
@@ -63,9 +62,6 @@ func (s *Service) checkAdoption(c *gin.Context, name wire.FrameDBID, in *wire.Ad
 		return wire.InField("node", wire.Errorf(wire.CodeNoLiveNode, "node %q is unknown or down: framedb node list shows the nodes", in.Node))
 	}
 
-	if err := s.Require(feature.Links, "name"); err != nil {
-		return err
-	}
 	return RefuseSet(s.cfg.Store.View(), name)
 }
 
@@ -199,9 +195,6 @@ func (s *Service) planAdoption(c *gin.Context, name wire.FrameDBID, former *wire
 	}
 
 	cmd.Links = s.adoptedLinks(c, described)
-	if err := s.checkAdoptedLinkOptions(cmd.Links); err != nil {
-		return cmd, err
-	}
 	if err := s.placeAdopted(v, &cmd, in); err != nil {
 		return cmd, err
 	}
@@ -326,15 +319,9 @@ func (s *Service) removalOf(id wire.FrameDBID, old *wire.PersistentInstance, kee
 		return cmd, nil
 	}
 
-	// TiDB cannot be given a new password without the former one. An older agent would delete the database.
+	// TiDB cannot be given a new password without the former one.
 	if old.Status.Engine == wire.EngineTiDB {
 		return cmd, nil
-	}
-	if err := s.Require(feature.Links, "keep_data"); err != nil {
-		if old.Status.Phase == wire.PhaseRemoving {
-			return cmd, nil
-		}
-		return cmd, err
 	}
 
 	cmd.Adoptable = true

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/storage/copies"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -51,13 +50,10 @@ func (s *Service) completeEngine(v *state.View, cmd *state.CreateStorage) error 
 		return nil // checkCopies has looked at the nodes
 	}
 	if !cmd.Spec.InAgentPod() {
-		cmd.Spec.Bodies.Engine = "" // older agents know only TiDB, and lack the field
+		cmd.Spec.Bodies.Engine = "" // the store has no name for TiDB
 		return nil
 	}
 
-	if err := s.cfg.Features.Require(feature.Links, "bodies.engine", "a bucket on MariaDB, unlike one with the engine tidb,"); err != nil {
-		return err
-	}
 	if isNameTaken(v, cmd.ID) {
 		return nil // Raft refuses the name, or recognizes a retry
 	}

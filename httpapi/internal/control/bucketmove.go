@@ -8,8 +8,6 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -50,7 +48,7 @@ func (s *Service) moveBucket(c *gin.Context, p waitContext, old *wire.Persistent
 
 func (s *Service) checkBucketMove(c *gin.Context, old *wire.PersistentInstance, in wire.MoveStorage) error {
 	local, err := isLocal(c)
-	if err := web.FirstError(err, s.Require(feature.Copies, "to")); err != nil {
+	if err != nil {
 		return err
 	}
 

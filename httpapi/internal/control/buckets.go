@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/samedb"
 	"github.com/framedb/framedb/internal/text/units"
 	"github.com/framedb/framedb/raftstore/state"
@@ -31,15 +30,6 @@ func (s *Service) completeBucket(ctx context.Context, v *state.View, cmd *state.
 	spec := &cmd.Spec
 	if spec.Bodies == nil {
 		return nil
-	}
-	if err := s.Require(feature.Buckets, "bodies"); err != nil {
-		return err
-	}
-
-	if spec.NodeTag == "" {
-		if err := s.cfg.Features.Require(feature.Links, "node_tag", "a bucket without a tag"); err != nil {
-			return err
-		}
 	}
 
 	bodies := *spec.Bodies
@@ -176,14 +166,9 @@ func (s *Service) nodeOfBucket(v *state.View, spec *wire.StorageSpec) (wire.Node
 	return best.Name, nil
 }
 
-// checkBucketUpdate spells a bucket's size as the store does. It refuses a field that an older agent would drop.
-func (s *Service) checkBucketUpdate(in *wire.UpdateStorage) error {
-	if in.Bodies == nil {
-		return nil
-	}
-
-	if in.Bodies.Size != nil {
+// respellBucketSize spells a bucket's size as the store does.
+func respellBucketSize(in *wire.UpdateStorage) {
+	if in.Bodies != nil && in.Bodies.Size != nil {
 		in.Bodies = &wire.UpdateBodies{Size: new(units.Quantity(*in.Bodies.Size))}
 	}
-	return s.Require(feature.Buckets, "bodies")
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/fleet/placement"
 	"github.com/framedb/framedb/internal/frames/clusterpool"
 	"github.com/framedb/framedb/internal/peers/catchup"
@@ -63,7 +62,6 @@ type Config struct {
 	Tokens       *web.Tokens
 	IsPersonal   bool
 	Members      func() []wire.Member
-	Features     feature.Gate
 
 	// CheckPodDatabase is that of agentparts.API. It is nil outside Kubernetes.
 	CheckPodDatabase func(node wire.NodeName, existing int) error

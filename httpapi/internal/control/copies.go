@@ -11,21 +11,12 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/copies"
 	"github.com/framedb/framedb/internal/storage/galera"
 	"github.com/framedb/framedb/internal/text/units"
 	"github.com/framedb/framedb/raftstore/state"
 )
-
-// requireCopies refuses the field copies while an agent would drop it.
-func (s *Service) requireCopies(copies int) error {
-	if copies == 0 {
-		return nil
-	}
-	return s.Require(feature.Copies, "copies")
-}
 
 // checkCopies refuses a new instance whose three copies could not be made. spec has passed Validate.
 func (s *Service) checkCopies(v *state.View, spec *wire.StorageSpec) error {

@@ -6,7 +6,6 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/personal"
 	"github.com/framedb/framedb/internal/storage/dirbucket"
 	"github.com/framedb/framedb/internal/storage/s3url"
@@ -78,7 +77,7 @@ func (s *Service) LinkDirectory(c *gin.Context, in wire.LinkDirectory) (wire.Dir
 	return wire.Directory{Path: in.Path, Bucket: bucket, Folder: spec.Folder}, err
 }
 
-// CheckFiles refuses a pattern that is invalid, or that any agent would ignore in a request about a job.
+// CheckFiles refuses a pattern that is invalid.
 func (s *Service) CheckFiles(files string) error {
 	if files == "" {
 		return nil
@@ -86,7 +85,7 @@ func (s *Service) CheckFiles(files string) error {
 	if err := glob.Pattern(files).Check(); err != nil {
 		return wire.InField("files", wire.Errorf(wire.CodeInvalidArgument, "%v", err))
 	}
-	return s.cfg.Features.Require(feature.Tables, "files", "a job on a file or a pattern")
+	return nil
 }
 
 // directoryAt returns a nil link if the directory has no bucket.

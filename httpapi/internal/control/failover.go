@@ -8,7 +8,6 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 )
 
 // Failover runs the failover on the cluster's owner.
@@ -40,13 +39,10 @@ func (s *Service) Failover(c *gin.Context, p waitContext, name wire.ClusterName,
 }
 
 func (s *Service) checkForce(in *wire.FailoverCluster) error {
-	if !in.Force {
-		return nil
-	}
-	if in.To == "" {
+	if in.Force && in.To == "" {
 		return wire.InField("to", wire.Errorf(wire.CodeInvalidArgument, "is required with force: name the member whose data is kept"))
 	}
-	return s.cfg.Features.Require(feature.Stamps, "force", "a forced failover")
+	return nil
 }
 
 // masterForcer is a Synchronizer that can force a master. Programs implement httpapi.Synchronizer,

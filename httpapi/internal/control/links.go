@@ -8,10 +8,8 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/storage/bodies"
-	"github.com/framedb/framedb/internal/storage/s3url"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -23,14 +21,6 @@ const CheckOriginPath = "/v1/origins/check"
 func (s *Service) CreateLink(c *gin.Context, name wire.FrameDBID, spec wire.LinkSpec) (result wire.CreatedLinks, err error) {
 	if s.cfg.Buckets == nil {
 		return result, errNoOrigins()
-	}
-	if err := s.Require(feature.Links, "origin"); err != nil {
-		return result, err
-	}
-	if _, isURL := s3url.FromOrigin(spec.Origin); isURL {
-		if err := s.Require(feature.Tables, "origin"); err != nil {
-			return result, err
-		}
 	}
 
 	members, err := s.BucketsNamed(c, name)
@@ -84,9 +74,7 @@ func (s *Service) planLink(c *gin.Context, name wire.FrameDBID, members []*wire.
 	if err := s.cfg.Store.View().CheckLink(name, spec); err != nil {
 		return cmd, err
 	}
-	if err := s.planLinkOptions(&cmd, members); err != nil {
-		return cmd, err
-	}
+	planDefaultExcludes(&cmd, members)
 
 	nodes := []wire.NodeName{cmp.Or(spec.Node, s.cfg.Node)}
 	if isSet {
@@ -185,9 +173,6 @@ func (s *Service) checkFolderIsFree(c *gin.Context, p *wire.PersistentInstance, 
 
 // RemoveLink removes the link of a folder from a bucket or a set. It changes nothing in the origin.
 func (s *Service) RemoveLink(c *gin.Context, name wire.FrameDBID, folder string) ([]wire.LinkStatus, error) {
-	if err := s.Require(feature.Links, "folder"); err != nil {
-		return nil, err
-	}
 	if _, err := s.BucketsNamed(c, name); err != nil {
 		return nil, err
 	}

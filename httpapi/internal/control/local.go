@@ -1,16 +1,14 @@
 package control
 
 import (
-	"cmp"
 	"encoding/json"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/frames/metadata"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// checkLocal refuses a command that would combine a local source with older agents, or with a
+// checkLocal refuses a command that would combine a local source with a
 // promise that its pixels cannot keep. It leaves missing rows for the store to report.
 func (s *Service) checkLocal(cmd state.Command) error {
 	v := s.cfg.Store.View()
@@ -58,11 +56,10 @@ func (s *Service) checkLocalMapping(v *state.View, source wire.SourceID, tag wir
 	if row, found := v.Ingestion(source); found && row.Ack.Replicas() > 0 && row.Target == "" {
 		conflict = wire.Errorf(wire.CodeConflict, "the ingestion of %s waits for replicas, which never get a local source's pixels: first run framedb ingestion update %[1]s --ack master", source)
 	}
-	const field = "metadata." + metadata.LocalField
 	if conflict != nil {
-		conflict = wire.InField(field, conflict)
+		return wire.InField("metadata."+metadata.LocalField, conflict)
 	}
-	return cmp.Or(s.Require(feature.Video, field), conflict)
+	return nil
 }
 
 func checkLocalOn(cluster wire.ClusterName, spec *wire.ClusterSpec, mappings ...*wire.Mapping) error {

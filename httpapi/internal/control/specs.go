@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 )
 
 // Specs is httpapi.Specs, which documents it.
@@ -44,11 +43,4 @@ func (s *Service) checkSupported(requested, result *wire.ClusterSpec) error {
 		return err
 	}
 	return s.cfg.Store.View().CheckSpecVersion(requested, s.cfg.Specs.Versions())
-}
-
-// Require refuses a field of a feature level while a registered agent would drop it.
-//
-// Errors: ErrConflict, which names the field and the agents.
-func (s *Service) Require(level feature.Level, field string) error {
-	return s.cfg.Features.Require(level, field, "it")
 }

@@ -1,7 +1,6 @@
 package control
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"strings"
@@ -10,7 +9,6 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/storage/backup"
 	"github.com/framedb/framedb/internal/text/units"
 	"github.com/framedb/framedb/raftstore/state"
@@ -34,9 +32,6 @@ func (s *Service) CreateStorage(c *gin.Context, in wire.CreateStorage) (wire.Per
 
 // planStorage checks a request. It returns the command without and with what the agent has chosen.
 func (s *Service) planStorage(ctx context.Context, in wire.CreateStorage) (requested, cmd state.CreateStorage, err error) {
-	if err := s.checkExternal(in.External); err != nil {
-		return requested, cmd, err
-	}
 	external := in.External // without the defaults
 	namesDatabase := in.External != nil && in.External.Database != ""
 	s.chooseEngine(&in.StorageSpec)
@@ -44,13 +39,10 @@ func (s *Service) planStorage(ctx context.Context, in wire.CreateStorage) (reque
 	in.ApplyDefaults()
 	normalizeBucket(&in.StorageSpec)
 	if in.Copies == 1 {
-		in.Copies = 0 // as an older agent stores it
+		in.Copies = 0 // the store spells one copy so
 	}
 	in.StorageSize = units.Quantity(in.StorageSize)
 	if err := web.FirstError(web.Check("framedb_id", in.ID), in.StorageSpec.Validate(), s.checkPlan(in.Backup), wire.ValidatePassword(in.Password), s.checkDeployable(nil, &in.StorageSpec)); err != nil {
-		return requested, cmd, err
-	}
-	if err := s.requireCopies(in.Copies); err != nil {
 		return requested, cmd, err
 	}
 	v := s.cfg.Store.View()
@@ -93,26 +85,21 @@ func (s *Service) planStorageUpdate(ctx context.Context, id wire.FrameDBID, in w
 	if err := RefuseSet(s.cfg.Store.View(), id); err != nil {
 		return cmd, err
 	}
-	if err := s.checkExternal(in.External); err != nil {
-		return cmd, err
-	}
 	if err := s.checkPlan(in.Backup); err != nil {
 		return cmd, err
 	}
-	if err := s.checkBucketUpdate(&in); err != nil {
-		return cmd, err
-	}
+	respellBucketSize(&in)
 	if in.StorageSize != nil {
 		in.StorageSize = new(units.Quantity(*in.StorageSize))
 	}
 	if old, found := s.cfg.Store.View().Persistent(id); found {
 		keepDatabase(old, &in)
 		if in.Copies == max(old.Copies, 1) {
-			in.Copies = 0 // nothing changes, and an older agent would not know the field
+			in.Copies = 0 // nothing changes
 		}
 		spec := old.StorageSpec
 		in.ApplyTo(&spec)
-		err = web.FirstError(s.requireCopies(in.Copies), s.checkDeployable(&old.StorageSpec, &spec))
+		err = s.checkDeployable(&old.StorageSpec, &spec)
 		if err == nil {
 			err = s.checkCopiesUpdate(ctx, old, &spec)
 		}
@@ -122,7 +109,6 @@ func (s *Service) planStorageUpdate(ctx context.Context, id wire.FrameDBID, in w
 		}
 	} else if in.Copies != 0 {
 		_, err = PersistentIn(s.cfg.Store.View(), id) // the store could not check the nodes
-		err = cmp.Or(err, s.requireCopies(in.Copies))
 	} else if in.Kubernetes != nil {
 		err = s.checkDeployable(nil, &wire.StorageSpec{Kubernetes: *in.Kubernetes})
 	}
@@ -209,11 +195,7 @@ func (s *Service) keepsData(c *gin.Context) (bool, error) {
 		return false, err
 	}
 
-	keepData, err := web.ParseFlag(q, "keep_data")
-	if err != nil || !keepData {
-		return false, err
-	}
-	return true, s.Require(feature.Buckets, "keep_data")
+	return web.ParseFlag(q, "keep_data")
 }
 
 // PersistentIn finds a persistent instance, or returns ErrNotFound or the error of RefuseSet.
@@ -228,31 +210,12 @@ func PersistentIn(v *state.View, id wire.FrameDBID) (*wire.PersistentInstance, e
 	return row, nil
 }
 
-// checkDeployable refuses a spec that the driver cannot deploy, or that an older agent would
-// store incompletely. old is nil for a new instance.
+// checkDeployable refuses a spec that the driver cannot deploy. old is nil for a new instance.
 func (s *Service) checkDeployable(old, spec *wire.StorageSpec) error {
-	if s.cfg.CheckStorage != nil {
-		if err := s.cfg.CheckStorage(old, spec); err != nil {
-			return err
-		}
-	}
-	if spec.Kubernetes.IsZero() || old != nil && !old.Kubernetes.IsZero() {
+	if s.cfg.CheckStorage == nil {
 		return nil
 	}
-	return s.Require(feature.Video, "kubernetes")
-}
-
-// checkExternal refuses the fields of an external server that an agent would drop.
-func (s *Service) checkExternal(external *wire.ExternalStorage) error {
-	switch {
-	case external == nil:
-		return nil
-	case external.Fallbacks != "":
-		return s.Require(feature.Buckets, "external.fallbacks")
-	case external.CA != "":
-		return s.Require(feature.Video, "external.ca")
-	}
-	return nil
+	return s.cfg.CheckStorage(old, spec)
 }
 
 // checkPlan validates the schedule and the target, which the store cannot do.
@@ -262,11 +225,6 @@ func (s *Service) checkPlan(plan *wire.BackupPlan) error {
 	}
 	if _, err := backup.ParseSchedule(plan.Schedule); err != nil {
 		return web.Respell(err, map[string]string{"schedule": "backup.schedule"})
-	}
-	if strings.Contains(plan.Schedule, "@every") && strings.Contains(plan.Schedule, "d") { // older agents cannot read days
-		if err := s.Require(feature.Fleet, "backup.schedule"); err != nil {
-			return err
-		}
 	}
 	if s.refusesPath(plan) {
 		return wire.InField("backup.target", wire.Errorf(wire.CodeInvalidArgument,

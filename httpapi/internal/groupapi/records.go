@@ -10,7 +10,6 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/frames/pattern"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -18,7 +17,6 @@ import (
 // Groups is httpapi.Groups, which documents it.
 type Groups interface {
 	control.Subscriber
-	CheckRecords() error
 	RemoveGroup(ctx context.Context, name wire.GroupName, unrecord func() error) (wire.RemovedGroup, error)
 }
 
@@ -41,7 +39,7 @@ func (s *Service) GetGroup(c *gin.Context) (web.Reply, error) {
 
 // CreateGroup declares a permanent group.
 func (s *Service) CreateGroup(c *gin.Context, in *wire.CreateGroup) (web.Reply, error) {
-	if err := web.FirstError(in.Validate(), pattern.Check(in.Sources), s.checkForward(in.Name, in.Forward)); err != nil {
+	if err := web.FirstError(in.Validate(), pattern.Check(in.Sources), checkForward(in.Name, in.Forward)); err != nil {
 		return web.Reply{}, err
 	}
 	s.keepSettings(c, in)
@@ -66,7 +64,7 @@ func (s *Service) keepSettings(c *gin.Context, in *wire.CreateGroup) {
 func (s *Service) UpdateGroup(c *gin.Context, in *wire.UpdateGroup) (web.Reply, error) {
 	name, err := web.PathName[wire.GroupName](c, "name")
 	if err == nil {
-		err = web.FirstError(in.Validate(), pattern.Check(in.Sources), s.checkForward(name, in.Forward != nil && *in.Forward))
+		err = web.FirstError(in.Validate(), pattern.Check(in.Sources), checkForward(name, in.Forward != nil && *in.Forward))
 	}
 	if err != nil {
 		return web.Reply{}, err
@@ -75,21 +73,19 @@ func (s *Service) UpdateGroup(c *gin.Context, in *wire.UpdateGroup) (web.Reply, 
 	return web.Reply{Body: record}, err
 }
 
-// checkForward refuses a stage whose name has a dot, or that an older agent would not know.
-func (s *Service) checkForward(name wire.GroupName, forward bool) error {
+// checkForward refuses a stage whose name has a dot.
+func checkForward(name wire.GroupName, forward bool) error {
 	if !forward {
 		return nil
 	}
-	return web.FirstError(name.CheckStage(), s.cfg.Control.Require(feature.Stages, "forward"))
+	return name.CheckStage()
 }
 
 func (s *Service) declare(c *gin.Context, cmd state.Command) (record wire.GroupRecord, err error) {
 	if s.cfg.Groups == nil {
 		return record, errNoGroups()
 	}
-	if err = s.cfg.Groups.CheckRecords(); err == nil {
-		record, _, err = control.Propose[wire.GroupRecord](s.cfg.Control, c, cmd)
-	}
+	record, _, err = control.Propose[wire.GroupRecord](s.cfg.Control, c, cmd)
 	return record, err
 }
 

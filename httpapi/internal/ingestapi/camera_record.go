@@ -5,23 +5,10 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/internal/video"
 	"github.com/framedb/framedb/raftstore/state"
 )
-
-// checkRecord refuses the URL of a recording while an agent would drop it, or store it unmasked.
-// It refuses the rotation of a camera that is only recorded while an agent would not apply that.
-func (s *Service) checkRecord(spec *wire.IngestionSpec) error {
-	if isOnlyRecorded(spec) && spec.Rotate != 0 {
-		return s.cfg.Control.Require(feature.Links, "rotate")
-	}
-	if spec.Record == nil || spec.Record.URL == "" {
-		return nil
-	}
-	return s.cfg.Control.Require(feature.Buckets, "record.url")
-}
 
 // applyRecordURL sets the URL and the offset of a recording. The empty URL also ends the offset.
 func applyRecordURL(v *state.View, source wire.SourceID, record *wire.IngestRecord, in *wire.CameraSettings) error {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/video"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -39,9 +38,7 @@ func applySettings(v *state.View, source wire.SourceID, spec *wire.IngestionSpec
 	if isOnlyRecorded(spec) {
 		rotate := spec.Rotate
 		clearDecoding(spec)
-		if v.FeatureLevel() >= int(feature.Links) { // older agents refuse it
-			spec.Rotate = rotate
-		}
+		spec.Rotate = rotate
 	}
 
 	setIfNamed(&spec.FPS, in.FPS)

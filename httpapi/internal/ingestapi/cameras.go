@@ -12,7 +12,6 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -37,7 +36,7 @@ func (s *Service) changeCamera(c *gin.Context, status int, change func(*cameraCh
 	source, badSource := web.PathName[wire.SourceID](c, "source")
 	q, badQuery := web.QueryOf(c)
 	wait, badWait := web.ParseWait(q, wire.DefaultCameraWait)
-	if err := web.FirstError(badSource, badQuery, badWait, s.checkMaySetCamera(c), s.cfg.Control.Require(feature.Fleet, "camera")); err != nil {
+	if err := web.FirstError(badSource, badQuery, badWait, s.checkMaySetCamera(c)); err != nil {
 		return web.Reply{}, err
 	}
 
@@ -73,9 +72,6 @@ func (r *cameraChange) add(in *wire.AddCamera) (wire.Camera, error) {
 	trial := copyOfSettings(v, r.source)
 	isNew := trial.Camera == nil
 	if err := addTo(v, &trial.IngestionSpec); err != nil {
-		return wire.Camera{}, err
-	}
-	if err := r.checkRecord(&trial.IngestionSpec); err != nil {
 		return wire.Camera{}, err
 	}
 	if err := r.mapSource(v, in, &trial.IngestionSpec); err != nil {
@@ -143,7 +139,7 @@ func noCamera(source wire.SourceID) error {
 // RemoveCamera stops a camera. Its source is unmapped, unless it has another input.
 func (s *Service) RemoveCamera(c *gin.Context) (web.Reply, error) {
 	source, err := web.PathName[wire.SourceID](c, "source")
-	if err := web.FirstError(err, s.cfg.Control.Require(feature.Fleet, "camera")); err != nil {
+	if err != nil {
 		return web.Reply{}, err
 	}
 

@@ -18,8 +18,7 @@ import (
 const maxEdits = 32
 
 // edit changes some ingestion settings of a source. If another change comes between, it calls
-// change again with the new settings. Settings that end up empty are deleted. The caller must have
-// required feature.Fleet.
+// change again with the new settings. Settings that end up empty are deleted.
 func (s *Service) edit(c *gin.Context, source wire.SourceID, change func(*state.View, *wire.IngestionSpec) error) (wire.Ingestion, error) {
 	for range maxEdits {
 		v := s.currentView(c)
@@ -46,7 +45,7 @@ func (s *Service) storeEdited(c *gin.Context, v *state.View, row wire.Ingestion)
 		return wire.Ingestion{Source: row.Source}, err
 	}
 
-	if err := web.FirstError(row.Validate(), s.checkRecord(&row.IngestionSpec), checkTarget(v, row.Target), placement.CheckRoom(v, row.Source, &row.IngestionSpec)); err != nil {
+	if err := web.FirstError(row.Validate(), checkTarget(v, row.Target), placement.CheckRoom(v, row.Source, &row.IngestionSpec)); err != nil {
 		return wire.Ingestion{}, err
 	}
 	stored, _, err := control.Propose[wire.Ingestion](s.cfg.Control, c, state.PutIngestion{Source: row.Source, Spec: row.IngestionSpec, ModifyIndex: &row.ModifyIndex})

@@ -23,7 +23,6 @@ type Ingest interface {
 	FromStream(ctx context.Context, source wire.SourceID, r io.Reader, level ingest.Level, each func(ingest.Result) error) error
 	FromImages(ctx context.Context, source wire.SourceID, r io.Reader, level ingest.Level, each func(ingest.Result) error) error
 	IngestStatus() wire.IngestStatus
-	KeepSubfolders() bool
 }
 
 // Hold is httpapi.Hold, which documents it.

@@ -2,14 +2,12 @@ package ingestapi
 
 import (
 	"math"
-	"strings"
 
 	"github.com/gin-gonic/gin"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/fleet/placement"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -45,9 +43,6 @@ func (s *Service) PutIngestion(c *gin.Context, in *wire.IngestionSpec) (web.Repl
 	if err := checkTarget(s.cfg.Store.View(), in.Target); err != nil {
 		return web.Reply{}, err
 	}
-	if err := s.checkSubfolders(in.Directory); err != nil {
-		return web.Reply{}, err
-	}
 	if err := s.checkVideo(c, in); err != nil {
 		return web.Reply{}, err
 	}
@@ -73,15 +68,12 @@ func checkTarget(v *state.View, target wire.FrameDBID) error {
 	return nil
 }
 
-// checkFormat refuses a format that an agent would drop, and the loss of a stored one. An older client
-// drops the field when it changes another, and images would then be deleted without their names. d may be nil.
+// checkFormat refuses the loss of a stored format. A caller who forgets the field when it changes
+// another would have images deleted without their names. d may be nil.
 func (s *Service) checkFormat(source wire.SourceID, d *wire.IngestDirectory) error {
 	const field = "directory.format"
-	if d == nil {
+	if d == nil || d.Format != "" {
 		return nil
-	}
-	if d.Format != "" {
-		return s.cfg.Control.Require(feature.Copies, field)
 	}
 
 	stored, found := s.cfg.Store.View().Ingestion(source)
@@ -89,20 +81,8 @@ func (s *Service) checkFormat(source wire.SourceID, d *wire.IngestDirectory) err
 		return nil
 	}
 	return wire.InField(field, wire.Errorf(wire.CodeConflict,
-		"the directory of %s has the format %q: give it again, with a client of this version. To read images instead, first set the ingestion without a directory",
+		"the directory of %s has the format %q: give it again. To read images instead, first set the ingestion without a directory",
 		source, stored.Directory.Format))
-}
-
-// checkSubfolders refuses subfolders that an agent would drop. d may be nil.
-func (s *Service) checkSubfolders(d *wire.IngestDirectory) error {
-	if d == nil || !d.Subfolders || (s.cfg.Ingest != nil && s.cfg.Ingest.KeepSubfolders()) {
-		return nil
-	}
-
-	// KeepSubfolders does not say which agents are old, and a Config without Features cannot either.
-	const field = "directory.subfolders"
-	unnamed := wire.Errorf(wire.CodeConflict, "some agents may not support subfolders: upgrade them, and remove nodes that are gone")
-	return web.FirstError(s.cfg.Control.Require(feature.Subfolders, field), wire.InField(field, unnamed))
 }
 
 // expectedIndex returns ?modify_index=, or nil.
@@ -114,7 +94,7 @@ func (s *Service) expectedIndex(c *gin.Context) (*uint64, error) {
 	}
 
 	index, err := web.ParseUint(q, name, 0, 0, math.MaxUint64)
-	return &index, web.FirstError(err, s.cfg.Control.Require(feature.Fleet, name))
+	return &index, err
 }
 
 func (s *Service) checkMaySetCamera(c *gin.Context) error {
@@ -125,52 +105,23 @@ func (s *Service) checkMaySetCamera(c *gin.Context) error {
 		"a camera makes agents open connections: set it on an agent's own machine, or use an admin's token from framedb token create"))
 }
 
-// checkVideo checks the camera and the recording. Older agents would accept invalid values of
-// their fields, so Apply must never see them.
+// checkVideo checks the camera and the recording.
 func (s *Service) checkVideo(c *gin.Context, in *wire.IngestionSpec) error {
 	if err := s.checkMaySetCamera(c); err != nil && in.Camera != nil {
 		return err
 	}
-	if err := web.FirstError(in.Validate(), s.checkRecord(in)); err != nil {
+	if err := in.Validate(); err != nil {
 		return err
 	}
 	if in.Camera == nil {
-		if in.Record == nil {
-			return nil
-		}
-		return s.cfg.Control.Require(feature.Video, "record")
+		return nil
 	}
 	if node := in.Camera.Node; node != "" {
 		if _, known := s.cfg.Store.View().Node(node); !known {
 			return wire.InField("camera.node", wire.Errorf(wire.CodeNotFound, "node %q is unknown", node))
 		}
 	}
-	if in.OnDemand {
-		return s.cfg.Control.Require(feature.Fleet, "on_demand")
-	}
-	if field := format4Field(in); field != "" {
-		return s.cfg.Control.Require(feature.Stages, field)
-	}
-	return s.cfg.Control.Require(feature.Video, "camera")
-}
-
-// format4Field returns a field of a camera's settings that needs data format 4, or "".
-func format4Field(in *wire.IngestionSpec) string {
-	switch {
-	case strings.HasPrefix(strings.ToLower(in.Camera.URL), "rtmp"):
-		return "camera.url"
-	case in.Camera.CA != "":
-		return "camera.ca"
-	case in.Keyframes:
-		return "keyframes"
-	case in.Rotate != 0:
-		return "rotate"
-	case in.Fit != "":
-		return "fit"
-	case in.Record != nil && in.Record.Only:
-		return "record.only"
-	}
-	return ""
+	return nil
 }
 
 // CameraSecrets is the body of a comparison.

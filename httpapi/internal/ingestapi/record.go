@@ -8,14 +8,13 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
 // StartRecording starts or changes a source's recording, and keeps its other settings.
 func (s *Service) StartRecording(c *gin.Context, in *wire.StartRecording) (web.Reply, error) {
 	source, err := web.PathName[wire.SourceID](c, "source")
-	if err := web.FirstError(err, s.cfg.Control.Require(feature.Fleet, "record")); err != nil {
+	if err != nil {
 		return web.Reply{}, err
 	}
 
@@ -53,7 +52,7 @@ func recordIn(v *state.View, spec *wire.IngestionSpec, instance wire.FrameDBID) 
 // StopRecording ends a source's recording, and keeps its other settings.
 func (s *Service) StopRecording(c *gin.Context) (web.Reply, error) {
 	source, err := web.PathName[wire.SourceID](c, "source")
-	if err := web.FirstError(err, s.cfg.Control.Require(feature.Fleet, "record")); err != nil {
+	if err != nil {
 		return web.Reply{}, err
 	}
 

@@ -12,7 +12,6 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/objectguard"
 	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/jobs"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/buckets"
@@ -24,14 +23,13 @@ const maxScans = 64
 
 // Config configures a Service. Fields that httpapi.Config has too are described there.
 type Config struct {
-	Node     wire.NodeName
-	View     func() *state.View
-	Alive    func(wire.NodeName) bool
-	Store    func(wire.FrameDBID) *objects.Store
-	Buckets  *buckets.Service // nil where there are no buckets
-	Features feature.Gate
-	Logger   *slog.Logger
-	Warning  string // agentparts.API.JobWarning
+	Node    wire.NodeName
+	View    func() *state.View
+	Alive   func(wire.NodeName) bool
+	Store   func(wire.FrameDBID) *objects.Store
+	Buckets *buckets.Service // nil where there are no buckets
+	Logger  *slog.Logger
+	Warning string // agentparts.API.JobWarning
 	// IsPersonal is that of agentparts.API.
 	IsPersonal bool
 	// Forward is control.Service.ForwardGet.
@@ -56,7 +54,7 @@ func New(cfg Config) *Service {
 	s := &Service{cfg: cfg, scans: web.NewBudget(maxScans), searches: web.NewBudget(maxSearches), downloads: web.NewBudget(maxDownloads)}
 	s.jobs = jobs.New(jobs.Config{
 		Node: cfg.Node, View: cfg.View, Alive: cfg.Alive, Store: cfg.Store, Logger: cfg.Logger,
-		Catalogs: s.catalog, Dial: s.dial, Prefetch: s.prefetch, Links: cfg.Buckets.Links(), Features: cfg.Features,
+		Catalogs: s.catalog, Dial: s.dial, Prefetch: s.prefetch, Links: cfg.Buckets.Links(),
 		Spool: cfg.Buckets.Spool, Hold: cfg.Buckets.Hold, CacheSize: s.cacheSize, IsPersonal: cfg.IsPersonal,
 		PassedContent: cfg.Buckets.PassedContent,
 	})

@@ -12,7 +12,6 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/internal/video/recording"
 	"github.com/framedb/framedb/raftstore/state"
@@ -25,8 +24,6 @@ type Config struct {
 	Memory func(context.Context, *state.View, wire.ClusterName) (used, limit int64, err error)
 	// Usage returns the bytes that a persistent instance uses.
 	Usage func(context.Context, wire.FrameDBID) (int64, error)
-	// Features decides whether buckets take their largest objects. It may be nil.
-	Features feature.Gate
 }
 
 // Guard is safe for concurrent use. Its methods allow everything for a nil scope.
@@ -146,11 +143,11 @@ func (g *Guard) CheckNotLinked(id wire.FrameDBID, key objects.Key) error {
 // The store does that too, but only when it gets the bytes.
 func (g *Guard) CheckSize(id wire.FrameDBID, size int64) error {
 	p, _ := g.cfg.View().Persistent(id)
-	return buckets.CheckObjectSize(p, g.cfg.Features, size)
+	return buckets.CheckObjectSize(p, size)
 }
 
 // MaxSize returns the largest size that CheckSize allows.
 func (g *Guard) MaxSize(id wire.FrameDBID) int64 {
 	p, _ := g.cfg.View().Persistent(id)
-	return buckets.MaxObjectSize(p, g.cfg.Features)
+	return buckets.MaxObjectSize(p)
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -20,7 +19,7 @@ func (s *Service) ListStages(*gin.Context) (web.Reply, error) {
 
 // StartStage starts or changes the recording of a stage's results.
 func (s *Service) StartStage(c *gin.Context, in *wire.RecordedStage) (web.Reply, error) {
-	if err := web.FirstError(in.Validate(), s.cfg.Control.Require(feature.Fleet, "stage")); err != nil {
+	if err := in.Validate(); err != nil {
 		return web.Reply{}, err
 	}
 
@@ -39,7 +38,7 @@ func (s *Service) StartStage(c *gin.Context, in *wire.RecordedStage) (web.Reply,
 // StopStage stops the recording of a stage's results. What is stored stays.
 func (s *Service) StopStage(c *gin.Context) (web.Reply, error) {
 	stage, err := web.PathName[wire.GroupName](c, "stage")
-	if err := web.FirstError(err, s.cfg.Control.Require(feature.Fleet, "stage")); err != nil {
+	if err != nil {
 		return web.Reply{}, err
 	}
 

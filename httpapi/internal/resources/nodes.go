@@ -9,7 +9,6 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -33,11 +32,7 @@ func (s *Service) DrainNode(c *gin.Context, in *wire.DrainNode) (web.Reply, erro
 		return web.Reply{}, err
 	}
 
-	cmd := state.DrainNode{Name: name, Draining: in.Draining}
-	if s.cfg.Store.View().FeatureLevel() >= int(feature.Buckets) {
-		cmd.Down = !s.cfg.Control.Alive(name)
-	}
-
+	cmd := state.DrainNode{Name: name, Draining: in.Draining, Down: !s.cfg.Control.Alive(name)}
 	row, _, err := control.Propose[wire.Node](s.cfg.Control, c, cmd)
 	return web.Reply{Body: row}, err
 }

@@ -5,18 +5,12 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/fleet/placement"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// withCluster checks that a new mapping may be placed, and chooses its cluster if it names none.
+// withCluster chooses the cluster of a new mapping that names none.
 func (s *Service) withCluster(c *gin.Context, cmd state.CreateMapping) (state.CreateMapping, error) {
-	if cmd.Placed {
-		if err := s.cfg.Control.Require(feature.Fleet, "placed"); err != nil {
-			return cmd, err
-		}
-	}
 	if cmd.Cluster != "" {
 		return cmd, s.checkCurrent(c, func(v *state.View) error {
 			if _, mapped := v.Mapping(cmd.Source, cmd.NodeTag); mapped {

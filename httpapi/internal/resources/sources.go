@@ -9,7 +9,6 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/frames/metadata"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -116,9 +115,6 @@ func (s *Service) UpdateMapping(c *gin.Context, in *wire.UpdateMapping) (web.Rep
 	case in.Placed != nil && (in.Cluster != "" || in.Metadata != nil):
 		return web.Reply{}, wire.InField("placed", wire.Errorf(wire.CodeInvalidArgument, "change it in a request of its own, without a cluster or metadata"))
 	case in.Placed != nil:
-		if err := s.cfg.Control.Require(feature.Fleet, "placed"); err != nil {
-			return web.Reply{}, err
-		}
 		cmd = state.SetPlaced{Source: source, NodeTag: tag, Placed: *in.Placed}
 	case in.Cluster != "" && in.Metadata != nil:
 		return web.Reply{}, wire.InField("metadata", wire.Errorf(wire.CodeInvalidArgument, "give a cluster or metadata, not both"))

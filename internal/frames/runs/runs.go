@@ -13,7 +13,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/frames/clusterpool"
 	"github.com/framedb/framedb/internal/frames/groupstore"
 	"github.com/framedb/framedb/internal/retry"
@@ -25,11 +24,6 @@ const firstRunPoll, lastRunPoll = time.Millisecond, 40 * time.Millisecond
 
 // Update starts, paces and ends a run. The run's state is in Redis and in the request.
 func (s *Service) Update(ctx context.Context, source wire.SourceID, in *wire.UpdateRun, wait time.Duration) (wire.Run, error) {
-	if len(in.Clusters) == 0 && !in.Abort {
-		if err := s.cfg.Control.Require(feature.Video, "run"); err != nil {
-			return wire.Run{}, err
-		}
-	}
 	in.Error = strings.Map(printable, in.Error)
 	until := time.Now().Add(wait)
 	for pause := retry.NewBackoff(firstRunPoll, lastRunPoll); ; {

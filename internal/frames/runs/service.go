@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/frames/clusterpool"
 	"github.com/framedb/framedb/internal/frames/groupstore"
 	"github.com/framedb/framedb/raftstore/state"
@@ -26,8 +25,6 @@ type Store interface {
 type Control interface {
 	// ViewWith returns the local view. If isPresent is false in it, it first catches up with the leader.
 	ViewWith(ctx context.Context, isPresent func(*state.View) bool) *state.View
-	// Require returns an error in field if an agent may lack the level.
-	Require(level feature.Level, field string) error
 }
 
 // Config configures a Service. All fields are required.

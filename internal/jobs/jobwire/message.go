@@ -195,8 +195,6 @@ type Item struct {
 	Source *Item `json:"source,omitempty"`
 	// Result is that of an input, for a reader with a checkpoint directory.
 	Result *Item `json:"result,omitempty"`
-	// NoSource says why the worker cannot have the Source.
-	NoSource string `json:"no_source,omitempty"`
 }
 
 // Write writes a message. It does not flush.

@@ -104,13 +104,9 @@ func (se *session) noteContent(l *lease, content objects.Sum) {
 	l.basis.content, l.basis.original.sketch = content, content
 }
 
-// addSource gives an item the first input of its chain, or the reason why it cannot have that.
+// addSource gives an item the first input of its chain.
 func (se *session) addSource(item *jobwire.Item, l *lease) {
 	if _, _, isResult := jobwire.SplitResult(item.Key); !isResult {
-		return
-	}
-	if err := se.job.CheckSource(); err != nil {
-		item.NoSource = wire.AsError(err).Message
 		return
 	}
 	if l.task.Source == nil {

@@ -34,8 +34,6 @@ type Job struct {
 	Inputs  Inputs
 	Results Results
 	Parts   Parts // nil unless the worker may save parts
-	// CheckSource returns why the worker cannot have the first inputs of its chain, or nil. It does not block.
-	CheckSource func() error
 	// PathOf returns the path of an input. It is nil unless this is the first step on a directory.
 	PathOf func(objects.Key) string
 }

@@ -175,7 +175,7 @@ func (m *model) readTar(web *http.Client) question {
 func (m *model) backUp(t *testing.T) question {
 	dir := t.TempDir()
 	initErr := backup.InitDirectory(dir)
-	repo, err := backup.New(backup.Target{Name: "disk", Directory: dir}, backup.Config{AllowsPacks: func() bool { return true }})
+	repo, err := backup.New(backup.Target{Name: "disk", Directory: dir}, backup.Config{Packs: true})
 	if err := cmp.Or(initErr, err); err != nil {
 		t.Fatal(err)
 	}

@@ -30,7 +30,7 @@ func openDirectory(t testing.TB) (*backup.Repository, string) {
 	dir := t.TempDir()
 	check(t, backup.InitDirectory(dir))
 
-	repo, err := backup.New(backup.Target{Name: "disk", Directory: dir}, backup.Config{AllowsPacks: func() bool { return true }})
+	repo, err := backup.New(backup.Target{Name: "disk", Directory: dir}, backup.Config{Packs: true})
 	check(t, err)
 	return repo, dir
 }

@@ -15,8 +15,8 @@ import (
 type Config struct {
 	Metrics *Metrics     // nil disables metrics
 	Logger  *slog.Logger // nil disables logging
-	// AllowsPacks reports whether all agents can read backups with packs. With nil, no backup has any.
-	AllowsPacks func() bool
+	// Packs puts small objects together. Without it, a backup is as data format 7 wrote it.
+	Packs bool
 }
 
 // Repository holds the backups of any number of instances at one Target. It is safe for
@@ -33,8 +33,8 @@ type Repository struct {
 	metrics *Metrics
 	bufs    sync.Pool // of *[]byte of PieceSize
 
-	allowsPacks func() bool
-	completed   atomic.Int64
+	packs     bool
+	completed atomic.Int64
 }
 
 // New returns a repository without connecting to it. The caller must close it.
@@ -45,7 +45,7 @@ func New(t Target, cfg Config) (*Repository, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Repository{medium: medium, root: root, log: cfg.Logger, metrics: cfg.Metrics, allowsPacks: cfg.AllowsPacks}
+	r := &Repository{medium: medium, root: root, log: cfg.Logger, metrics: cfg.Metrics, packs: cfg.Packs}
 	if r.log == nil {
 		r.log = slog.New(slog.DiscardHandler)
 	}

@@ -105,16 +105,15 @@ func (br *backupRun) checkServer(ctx context.Context) error {
 func (br *backupRun) feed(ctx context.Context, send func([]item) error) error {
 	seen := map[objects.Sum]struct{}{} // hashes of keys: 16 bytes instead of up to 255
 	packs := packer{send: send}
-	allowsPacks := br.repo.allowsPacks != nil && br.repo.allowsPacks()
 
-	err := br.list(ctx, allowsPacks, func(it item) error {
+	err := br.list(ctx, br.repo.packs, func(it item) error {
 		if isRedis := br.server != ""; isRedis {
 			id := objects.SumOf([]byte(it.info.Key))
 			if _, isDuplicate := seen[id]; isDuplicate {
 				return nil
 			}
 			seen[id] = struct{}{}
-		} else if allowsPacks && it.fitsPack() {
+		} else if br.repo.packs && it.fitsPack() {
 			return packs.add(it)
 		}
 		return send([]item{it})

@@ -101,8 +101,6 @@ type Bucket struct {
 	SpareLife func() time.Duration
 	// Linker is nil if a body cannot get a second name.
 	Linker Linker
-	// AdmitLarge refuses objects above objects.MaxSize while an agent could not serve them. Nil admits them.
-	AdmitLarge func() error
 	// Limit bounds the bytes of all objects. 0 means no limit.
 	Limit int64
 	// Keep is how long the body of a deleted object stays for its readers.

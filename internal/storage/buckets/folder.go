@@ -8,7 +8,6 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/disk/netfs"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
 )
 
@@ -30,13 +29,9 @@ func (d *Dir) HasDatabase() bool {
 // Embedded returns the SQLite database in a file.
 func (s *Service) Embedded(path string) *sqlstore.Embedded { return s.cfg.Embedded(path) }
 
-// TakesDatabases reports whether a new bucket of this node gets its database in its folder. An agent
-// of data format 6 would not find it there, and MariaDB must not run on a network file system.
+// TakesDatabases reports whether a new bucket of this node gets its database in its folder. MariaDB
+// must not run on a network file system.
 func (s *Service) TakesDatabases() bool {
-	if s.cfg.Features != nil && !s.cfg.Features.Allows(feature.Links) {
-		return false
-	}
-
 	return !netfs.IsRemote(existingAncestor(s.cfg.Dir))
 }
 

@@ -14,7 +14,6 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/buffers"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/peers/peerauth"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/lag"
@@ -56,9 +55,8 @@ type Config struct {
 	// Drain waits for the calls in progress of that pool. Only an agent needs it.
 	Drain func(context.Context, wire.FrameDBID) error
 	// HasDatabase reports whether the driver has the database of a bucket, in its folder or in the data
-	// directory. It and Features may be nil.
+	// directory. It may be nil.
 	HasDatabase func(ctx context.Context, id wire.FrameDBID, identity string, inFolder bool) (bool, error)
-	Features    feature.Gate
 	// Members and HasMariaDB may be nil.
 	Members    MemberDatabases
 	HasMariaDB func() bool
@@ -176,7 +174,6 @@ func (s *Service) Bucket(p *wire.PersistentInstance) (*bodies.Bucket, error) {
 	bucket := &bodies.Bucket{ID: p.ID, Identity: p.Bodies.Identity, Node: p.Bodies.Node, Limit: Limit(p), Overlay: s.links.Overlay(p.ID)}
 	bucket.CreateIndex, bucket.Judge, bucket.Pages = p.CreateIndex, &s.judge, pages{s, p.ID}
 	bucket.Standbys = pages{s, p.ID}
-	bucket.AdmitLarge = func() error { return admitLarge(s.cfg.Features) }
 
 	if p.Bodies.Store == "" { // a store has no records, and each unused version would cost a request
 		bucket.SpareLife = s.spareLife

@@ -5,10 +5,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/storage/links"
-	"github.com/framedb/framedb/internal/testkit/apitest"
 	"github.com/framedb/framedb/internal/testkit/linktest"
 	"github.com/framedb/framedb/internal/testkit/storetest"
 )
@@ -94,18 +91,4 @@ func TestOriginsKnowTheAgentsFilesUnderOtherNames(t *testing.T) {
 			t.Errorf("%s: got %v, want a refusal", name, err)
 		}
 	}
-}
-
-func TestLinkNeedsUpgradedAgents(t *testing.T) {
-	api := apitest.StartWith(t, func(cfg *httpapi.Config) {
-		cfg.Features = func(level feature.Level) []wire.NodeName {
-			if level < feature.Links {
-				return nil
-			}
-			return []wire.NodeName{"n2"}
-		}
-	})
-
-	_, err := api.Client().CreateLink(t.Context(), "corpus", wire.LinkSpec{Folder: "photos/", Origin: linktest.NewOrigin(t).Path}, 0)
-	wantError(t, err, wire.ErrConflict, "the agents on n2")
 }

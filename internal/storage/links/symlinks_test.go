@@ -6,11 +6,6 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/feature"
-	"github.com/framedb/framedb/internal/testkit/apitest"
-	"github.com/framedb/framedb/internal/testkit/linktest"
-	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -26,28 +21,6 @@ func TestLinkOnARealFolder(t *testing.T) {
 		"keeps what it may not read behind a symlink": realFolderHasClosedTarget,
 		"does not follow into a replaced directory":   realFolderHasReplacedTarget,
 	})
-}
-
-func TestLinkGetsNoFieldThatAnOlderAgentWouldDrop(t *testing.T) {
-	t.Parallel()
-	api := apitest.StartWith(t, func(cfg *httpapi.Config) {
-		cfg.Features = feature.ByLevel(map[feature.Level]func() []wire.NodeName{
-			feature.SQLite: func() []wire.NodeName { return []wire.NodeName{"n2"} },
-		})
-	})
-	api.Bucket("corpus", mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0"))
-	origin := linktest.NewOrigin(t).Path
-
-	_, err := api.Client().CreateLink(t.Context(), "corpus", wire.LinkSpec{Folder: "a/", Origin: origin, FollowSymlinks: []string{origin}}, 0)
-	wantError(t, err, wire.ErrConflict, "the agents on n2")
-
-	for folder, noDefaults := range map[string]bool{"b/": false, "c/": true} {
-		created, err := api.Client().CreateLink(t.Context(), "corpus", wire.LinkSpec{Folder: folder, Origin: origin, NoDefaultExcludes: noDefaults}, 0)
-		must(t, err)
-		if link := created.Links[0]; link.HasDefaultExcludes || link.NoDefaultExcludes {
-			t.Errorf("got %+v, want a link of data format 7", link.Link)
-		}
-	}
 }
 
 // symlinks creates each name, with its directories, as a symbolic link to its target.

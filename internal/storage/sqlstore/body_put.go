@@ -21,7 +21,7 @@ const touchInterval = time.Minute
 
 // putInBucket stores a small object as a row, and any other as a body.
 func (u *upload) putInBucket(ctx context.Context) (objects.Info, error) {
-	if err := u.src.AllowBucketSize(u.b.bucket.AdmitLarge); err != nil {
+	if err := u.src.AllowBucketSize(); err != nil {
 		return objects.Info{}, err
 	}
 	if err := u.b.sparePages(ctx, u.key); err != nil {

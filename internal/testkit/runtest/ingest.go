@@ -61,7 +61,6 @@ func (a ingestAdapter) Take(ctx context.Context, source wire.SourceID, batch []c
 }
 
 func (ingestAdapter) IngestStatus() wire.IngestStatus { return wire.IngestStatus{} }
-func (ingestAdapter) KeepSubfolders() bool            { return true }
 
 // reservation is the memory reserved for a request body.
 type reservation struct {
