@@ -28,8 +28,7 @@ const (
 // The path may also be a file, or a pattern such as "photos/**/*.jpg". The result is then their directory, and its
 // Files limit all that a job does. It may be s3://BUCKET/PREFIX/, if the agent's setting origins covers that.
 //
-// Errors: ErrNotFound and ErrInvalidArgument with Field "path"; ErrConflict (the agent is too old);
-// ErrForbidden (a new bucket needs the role admin).
+// Errors: ErrNotFound and ErrInvalidArgument with Field "path"; ErrForbidden (a new bucket needs the role admin).
 func (c *Client) LinkDirectory(ctx context.Context, path string) (wire.Directory, error) {
 	in, err := mustExist(c.describeSource(ctx, path))
 	if err != nil {
@@ -90,16 +89,7 @@ func (c *Client) findDirectory(ctx context.Context, in wire.LinkDirectory) (wire
 	}
 
 	r := newRequest(http.MethodGet, directoriesPath).with("path", in.Path).with("file_id", in.FileID).with("files", in.Files)
-	found, err := doJSON[wire.Directory](ctx, c, r)
-
-	if errors.Is(err, wire.ErrNotFound) && wire.AsError(err).Field == "" { // it lacks the route
-		return found, wire.Errorf(wire.CodeConflict,
-			"the agent is too old for a job on a directory: upgrade it, or link the directory with framedb bucket link")
-	}
-	if err == nil && found.Files != in.Files { // it would apply each request to all files
-		return wire.Directory{}, jobwire.ErrOlderAgent("files")
-	}
-	return found, err
+	return doJSON[wire.Directory](ctx, c, r)
 }
 
 func (c *Client) linkDirectory(ctx context.Context, in wire.LinkDirectory) (wire.Directory, error) {
@@ -164,7 +154,7 @@ func (c *Client) JobOn(dir wire.Directory, name wire.JobName) *Job {
 }
 
 // SelectsFile reports whether a file with this path below the job's directory would be an input, by the last run of
-// the chain's first step. Ask it before you write results there. An older agent always says false.
+// the chain's first step. Ask it before you write results there.
 func (j *Job) SelectsFile(ctx context.Context, name string) (bool, error) {
 	status, err := doJSON[wire.Job](ctx, j.client, j.request(http.MethodGet).with("counts", "false").with("file", name))
 	return status.SelectsFile, err

@@ -78,10 +78,6 @@ func dialJob(ctx context.Context, r *jobRun, a *agent) (*jobConn, error) {
 
 	conn, isUpgraded := res.Body.(io.ReadWriteCloser)
 	if res.StatusCode == http.StatusSwitchingProtocols && isUpgraded {
-		if err := r.hello().Hello.Confirm(res.Header); err != nil {
-			conn.Close()
-			return nil, err
-		}
 		if warning := res.Header.Get(jobwire.HeaderWarning); warning != "" {
 			r.agentWarning.Do(func() { r.warnOfAgent(warning) })
 		}

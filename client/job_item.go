@@ -39,10 +39,9 @@ type JobItem struct {
 	// isSuspect is true if a worker has died or hung while it had the item.
 	isSuspect bool
 	data      []byte
-	// source is the first input of the item's chain. If it is nil, noSource may say why.
-	source   *JobItem
-	noSource string
-	isRead   atomic.Bool
+	// source is the first input of the item's chain.
+	source *JobItem
+	isRead atomic.Bool
 
 	mu      sync.Mutex
 	opened  []io.Closer // guarded by mu
@@ -69,7 +68,7 @@ func newJobItem(c *Client, m *jobwire.Message) (*JobItem, error) {
 	return &JobItem{
 		Bucket: m.Item.Bucket, Key: key, Size: m.Item.Size, ContentType: m.Item.ContentType, User: m.Item.User,
 		client: c, id: m.ID, stored: key, sum: sum, isInline: m.Item.Inline, isSuspect: m.Item.Alone, data: m.Data,
-		isLinked: m.Item.Linked, path: m.Item.Path, source: source, noSource: m.Item.NoSource,
+		isLinked: m.Item.Linked, path: m.Item.Path, source: source,
 	}, nil
 }
 
@@ -89,7 +88,7 @@ func seenFiles(items []*JobItem) (seen []jobwire.SeenFile) {
 // Source returns the first input of a chain of jobs, for an item of its function. In the first step, that is the
 // item itself. The result depends on the source if the function calls its Bytes, Open, Local or UnguardedLocal.
 //
-// Errors: ErrConflict (an agent is too old).
+// Errors: ErrConflict (the item is a result that no function has got).
 func (it *JobItem) Source() (*JobItem, error) {
 	_, _, isResult := jobwire.SplitResult(string(it.stored))
 
@@ -98,10 +97,8 @@ func (it *JobItem) Source() (*JobItem, error) {
 		return it.source, nil
 	case !isResult:
 		return it, nil
-	case it.noSource != "":
-		return nil, wire.InField("source", wire.Errorf(wire.CodeConflict, "%s", it.noSource))
 	}
-	return nil, jobwire.ErrOlderAgent("source")
+	return nil, wire.InField("source", wire.Errorf(wire.CodeConflict, "only an item of a job's function has a source"))
 }
 
 // StoredKey returns the key under which the bucket has the item's bytes. It differs from Key for a result, and in

@@ -2,18 +2,16 @@ package client
 
 import (
 	"context"
-	"errors"
 	"net/http"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/jobs/jobwire"
 )
 
 // Redo deletes the results of some inputs, so that the next run computes them again. The keys are those of
 // [Job.Results]. Without keys, it deletes nothing.
 //
-// Errors: ErrNotFound with Field "keys" (one is not an input, and nothing was changed); ErrConflict (the agent is too old).
+// Errors: ErrNotFound with Field "keys" (one is not an input, and nothing was changed).
 func (j *Job) Redo(ctx context.Context, keys ...objects.Key) (wire.ChangedJob, error) {
 	var redo wire.RedoJob
 	for _, key := range keys {
@@ -28,9 +26,5 @@ func (j *Job) RedoAll(ctx context.Context) (wire.ChangedJob, error) {
 }
 
 func (j *Job) redo(ctx context.Context, redo wire.RedoJob) (wire.ChangedJob, error) {
-	changed, err := doJSON[wire.ChangedJob](ctx, j.client, j.request(http.MethodPost).sub("redo").json(redo))
-	if errors.Is(err, wire.ErrNotFound) && wire.AsError(err).Field == "" { // the agent lacks the route
-		err = jobwire.ErrOlderAgent("redo")
-	}
-	return changed, err
+	return doJSON[wire.ChangedJob](ctx, j.client, j.request(http.MethodPost).sub("redo").json(redo))
 }

@@ -36,8 +36,6 @@ func (j *Job) Results(ctx context.Context) iter.Seq2[*JobItem, error] {
 }
 
 // SelectedResults is like [Job.Results], for the inputs of a selection.
-//
-// Errors: ErrConflict (the agent is too old).
 func (j *Job) SelectedResults(ctx context.Context, selection wire.JobSelection) iter.Seq2[*JobItem, error] {
 	return j.ReadResults(ctx, JobResultsOptions{Selection: selection})
 }
@@ -140,24 +138,6 @@ func (j *Job) openResults(ctx context.Context, opts JobResultsOptions, after str
 		return nil, refusal
 	}
 
-	if opts.MissingInputs && !jobwire.HasFeature(res.Header, jobwire.FeatureMissingInputs) {
-		res.Body.Close()
-		return nil, jobwire.ErrOlderAgent("missing_inputs")
-	}
-
-	isSelective := len(selection.Include)+len(selection.Exclude) > 0
-	if isSelective && !jobwire.HasFeature(res.Header, jobwire.FeatureSelection) {
-		res.Body.Close()
-		return nil, jobwire.ErrOlderAgent("selection")
-	}
-	if selection.Kind != "" && !jobwire.HasFeature(res.Header, jobwire.FeatureKind) {
-		res.Body.Close()
-		return nil, jobwire.ErrOlderAgent("kind")
-	}
-	if query.Has("files") && !jobwire.HasFeature(res.Header, jobwire.FeatureFiles) {
-		res.Body.Close()
-		return nil, jobwire.ErrOlderAgent("files")
-	}
 	return res.Body, nil
 }
 
@@ -176,7 +156,7 @@ func (j *Job) warnOfMixture(mixture *jobwire.Mixture) {
 }
 
 func (j *Job) endResults(opts JobResultsOptions, progress *wire.JobProgress) {
-	if progress == nil { // an older agent
+	if progress == nil {
 		return
 	}
 	if opts.OnEnd != nil {

@@ -318,18 +318,6 @@ def test_export_spares_an_input_that_is_a_symlink(local: framedb.FrameDB) -> Non
         job.export("link.csv")
 
 
-def test_file_is_refused_by_an_agent_that_ignores_it(local: framedb.FrameDB) -> None:
-    def without_files(self: client.Client, *arguments: Any, query: Any) -> Any:
-        return request(self, *arguments, query={**query, "files": ""})
-
-    request = client.Client.request
-    assert local.job(".", "size").bucket
-    with pytest.MonkeyPatch.context() as older:
-        older.setattr(client.Client, "request", without_files)
-        with pytest.raises(framedb.ConflictError, match="too old"):
-            local.job("./a.csv", "size")
-
-
 def test_reader_warns_of_a_failed_scan(local: framedb.FrameDB, caplog: pytest.LogCaptureFixture) -> None:
     job = local.job(".", "size")
     job.run(lambda item: item.size)

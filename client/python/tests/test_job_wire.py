@@ -2,10 +2,6 @@
 
 from __future__ import annotations
 
-from types import SimpleNamespace
-from typing import Any
-
-import pytest
 from jobs import Folder
 
 import framedb
@@ -18,27 +14,6 @@ def test_parser_waits_for_data_that_is_longer_than_a_line() -> None:
 
     assert parser.feed(stream[:-1]) == []
     assert parser.feed(stream[-1:]) == [({"op": "item", "bytes": len(data)}, data)]
-
-
-@pytest.mark.parametrize(
-    ("field", "feature", "option"),
-    [
-        ("exclude", "selection", "exclude"),
-        ("kind", "kind", "kind"),
-        ("rows", "parts", "rows"),
-        ("frames", "frames", "fps"),
-        ("no_prefetch", "prefetch", "prefetch"),
-        ("max_outage_ms", "outage", "max_outage"),
-    ],
-)
-def test_hello_needs_only_the_feature_of_its_option(field: str, feature: str, option: str) -> None:
-    def response(features: str) -> Any:
-        return SimpleNamespace(headers={"Framedb-Job-Features": features})
-
-    wire.confirm({}, response(""))
-    wire.confirm({field: 1}, response(feature))
-    with pytest.raises(framedb.ConflictError, match=f"too old for the option {option}"):
-        wire.confirm({field: 1}, response("other"))
 
 
 def test_copy_of_a_partial_result_is_read_under_its_own_key(db: framedb.FrameDB, folder: Folder) -> None:

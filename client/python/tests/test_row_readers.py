@@ -33,7 +33,6 @@ from framedb._jobs.answers import part_answers
 from framedb._jobs.inputs import records, row_parts, table_shape
 from framedb._jobs.inputs.row_options import NO_OPTIONS
 from framedb._jobs.readers import input_rows, unfinished
-from framedb._jobs.wire import older_agent
 from framedb._jobs.workers import part_counter
 from framedb._jobs.workers.part_loop import PartLoop
 
@@ -286,7 +285,8 @@ def test_export_replaces_no_linked_input(table: Table, folder: Folder, tmp_path:
     with pytest.raises(framedb.InvalidArgumentError, match="would be lost"):
         job.export(tmp_path / "a.csv")
 
-    with mock.patch.object(job, "_list_inputs", side_effect=[older_agent("inputs"), framedb.ConflictError("broken")]):
+    failures = [framedb.PermissionDeniedError("a narrow token", code="forbidden"), framedb.ConflictError("broken")]
+    with mock.patch.object(job, "_list_inputs", side_effect=failures):
         assert job.export(tmp_path / "b.csv") == 1
         with pytest.raises(framedb.ConflictError, match="broken"):
             job.export(tmp_path / "a.csv")

@@ -10,7 +10,6 @@ import pytest
 from jobs import Folder
 
 import framedb
-from framedb._jobs import wire
 
 
 def shard_of(name: str, count: int) -> int:
@@ -60,9 +59,3 @@ def test_shard_without_a_table_warns(db: framedb.FrameDB, folder: Folder, caplog
 def test_shard_must_be_an_index_and_a_count(folder: Folder, shard: Any) -> None:
     with pytest.raises(framedb.InvalidArgumentError, match="shard"):
         folder.job.run(repr, shard=shard)
-
-
-def test_shard_is_refused_for_an_older_agent(folder: Folder, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(wire, "has_feature", lambda _, feature: feature != "shard")
-    with pytest.raises(framedb.ConflictError, match="too old for the option shard"):
-        folder.job.run(repr, shard=(0, 2))

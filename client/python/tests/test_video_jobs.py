@@ -26,7 +26,6 @@ from test_examples import has_joined, remove_groups
 from videos import B_FRAMES, NOISE, OPEN_GOP, ffmpeg, make, number
 
 import framedb
-from framedb._jobs import wire as job_wire
 from framedb._jobs.run import Run
 from framedb._jobs.workers import part_health
 
@@ -167,16 +166,6 @@ def test_video_job_says_how_to_get_pyav(folder: Folder) -> None:
         framedb.job(job.bucket, job.name, fps=1).run(print)
     """)
     assert "pip install 'framedb[video]'" in worker.communicate(timeout=120)[1]
-
-
-def test_video_job_is_refused_if_the_agent_does_not_confirm_it(
-    db: framedb.FrameDB, folder: Folder, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    folder.fill(1)
-    monkeypatch.setattr(job_wire, "has_feature", lambda response, feature: feature != "frames")
-    with pytest.raises(framedb.ConflictError, match="too old for the option fps"):
-        db.job(folder.path, folder.name, fps=1).run(numbers)
-    assert not list(folder.objects.list(f"results/{folder.name}"))
 
 
 def iso(when: float) -> str:

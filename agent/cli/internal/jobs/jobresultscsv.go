@@ -30,7 +30,7 @@ func (f resultsFormat) Set(s string) error {
 	return nil
 }
 
-// printResultsCSV makes the file here, so that a broken connection resumes and an older agent serves too.
+// printResultsCSV makes the file here, so that a broken connection resumes.
 func printResultsCSV(ctx context.Context, s *command.Session, job *client.Job, target command.JobTarget, flags resultsFlags) error {
 	rows, err := os.CreateTemp("", "framedb-csv-")
 	if err != nil {

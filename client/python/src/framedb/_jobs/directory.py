@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from .._errors import ConflictError, Error, NotFoundError, invalid
+from .._errors import Error, NotFoundError, invalid
 from .._transport.client import Client, path
 from .sources import is_local, split_source
 
@@ -53,32 +53,14 @@ class Directory:
 
         try:
             found = client.request("GET", path("directories"), query=fields).json()
-        except NotFoundError as e:
-            if not e.field:  # it lacks the route
-                remedy = "upgrade it, or link the directory with `framedb bucket link`"
-                raise ConflictError("the agent is too old for a job on a directory", remedy=remedy) from e
+        except NotFoundError:
             if not file_id:
                 raise _missing(real) from None
             if not create:
                 return cls(real, files=files)
-            found = _link(client, fields)
+            found = client.request("POST", path("directories"), json_body=fields, wait=NEW_BUCKET_WAIT).json()
 
-        if found.get("files", "") != files:  # it would apply each request to all files
-            raise _too_old_for_files()
         return cls(found["path"], found["bucket"], found["folder"], files)
-
-
-def _link(client: Client, fields: dict[str, str]) -> Any:
-    try:
-        return client.request("POST", path("directories"), json_body=fields, wait=NEW_BUCKET_WAIT).json()
-    except Error as e:
-        if e.code == "unknown_field":
-            raise _too_old_for_files() from e
-        raise
-
-
-def _too_old_for_files() -> ConflictError:
-    return ConflictError("the agent is too old for a job on a file or a pattern", remedy="upgrade all agents")
 
 
 def checkpoint_root(given: Any) -> str:

@@ -21,7 +21,7 @@ from .._video.cameras import _lifetime
 from .._video.period import When, period_query
 from .job import Job, JobCounts, JobFailedError, JobFailure, JobParts, JobStatus, WorkerBroken
 from .readers.reading import Reading
-from .wire import Message, older_agent
+from .wire import Message
 
 if TYPE_CHECKING:
     from .executor.parts import PartKind
@@ -274,11 +274,8 @@ class RecordingJob:
 
     def _jobs(self, start: When, end: When, **fields: Any) -> tuple[list[_BucketJob], list[str]]:
         """Return the job of each bucket, and the buckets into which the cameras are recorded now."""
-        try:
-            route = path("recordings", self.cameras, "jobs")
-            places = self._client.request("GET", route, query=period_query(start, end)).json()
-        except NotFoundError as e:
-            raise older_agent("fps") from e
+        route = path("recordings", self.cameras, "jobs")
+        places = self._client.request("GET", route, query=period_query(start, end)).json()
 
         fields |= {"cameras": self.cameras} | {name: places[name] for name in ("from", "to") if name in places}
         jobs = []

@@ -18,7 +18,6 @@ from .._values import whole_number
 from .bad_input import Decoding
 from .caveats import warn_once
 from .chain import ReadMark, first_key
-from .wire import older_agent
 
 if TYPE_CHECKING:
     from numpy.typing import NDArray
@@ -76,7 +75,6 @@ class JobItem:
     _prefix = ""  # what a job on a directory takes from the keys
     _source: _Source | None = None
     _s3: object = None  # a sample keeps the credentials of its job with the agent
-    _no_source = ""  # why the agent has sent none
     _first_table: Any = None  # a FirstTable, if the item has the answers of an earlier job on rows
     _rows_know_source = False  # a row has asked for `source`, which the function may remember for the later ones
 
@@ -95,8 +93,6 @@ class JobItem:
 
         if "source" in fields:
             self._source = _Source(client, fields["source"], first_key(prefix))
-        elif "no_source" in fields:
-            self._no_source = fields["no_source"]
 
     @property
     def source(self) -> JobItem:
@@ -108,7 +104,7 @@ class JobItem:
             return self._source
         if first_key(self._prefix + self.key) == self._prefix + self.key:
             return self
-        raise ConflictError(self._no_source, field="source") if self._no_source else older_agent("source")
+        raise ConflictError("only an item of a job's function has a source", field="source")
 
     @property
     def _has_read_source(self) -> bool:

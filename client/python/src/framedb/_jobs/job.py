@@ -29,7 +29,7 @@ from .readers.results import SCAN_WAIT, ListedInput, read_results, read_sample, 
 from .s3 import S3Source
 from .sources import join_source
 from .starter import BROKEN, tell_starter
-from .wire import MAX_BATCH, Message, older_agent
+from .wire import MAX_BATCH, Message
 
 if TYPE_CHECKING:
     from .executor.parts import PartKind
@@ -764,12 +764,7 @@ class Job:
             self._restore(missing_inputs=True, only_new_job=True)
             return int(checkpoints.redo(body)["results"])
 
-        try:
-            return int(self._request("POST", "/redo", body)["results"])
-        except NotFoundError as e:
-            if e.field:
-                raise
-            raise older_agent("redo") from e  # it lacks the route
+        return int(self._request("POST", "/redo", body)["results"])
 
     def prune(self, *, force: bool = False) -> int:
         """Delete the results of deleted inputs and the outdated ones of failed inputs. Return their number.
@@ -829,7 +824,7 @@ class Job:
             self._restore(reading.missing_inputs)
             self._check_version()
             target = f"{self._path}/results"
-            found = read_results(self._client, target, query, self._check_older_agent, self._prefix, reading.in_pieces)
+            found = read_results(self._client, target, query, self._prefix, reading.in_pieces)
             if reading.inputs == "begun" and (kind := self._part_kind()):
                 from .readers.unfinished import with_saved
 
@@ -897,13 +892,6 @@ class Job:
     def _scope(self) -> Message:
         """Return the fields that each request about this job needs."""
         return {"folder": self.folder} | ({"files": self._files} if self._files else {})
-
-    def _check_older_agent(self) -> None:
-        """Refuse an agent that ignores a reader's selection, unless the last run's is the same."""
-        if self.exclude:
-            raise older_agent("exclude")
-        if self.include and tuple(self._request("GET", "").get("include") or ()) != self.include:
-            raise older_agent("include")
 
     def _request(self, method: str, route: str, body: Any = None, force: bool = False) -> Any:
         query = self._scope() | ({"force": "true"} if force else {})

@@ -2,11 +2,8 @@
 
 from __future__ import annotations
 
-import http.client
 import json
 from typing import Any, TypeAlias
-
-from .._errors import ConflictError
 
 Message: TypeAlias = dict[str, Any]
 
@@ -17,43 +14,6 @@ MAX_LINE = 1 << 20
 
 _to_json = json.JSONEncoder(separators=(",", ":")).encode
 _from_json = json.JSONDecoder().raw_decode
-
-
-def has_feature(response: http.client.HTTPResponse, feature: str) -> bool:
-    """Report whether an agent confirms a feature. An older one ignores the fields that it does not know."""
-    return feature in response.headers.get("Framedb-Job-Features", "").split(",")
-
-
-def confirm(hello: Message, response: http.client.HTTPResponse) -> None:
-    """Raise ConflictError if the agent that has answered an upgrade would ignore a field that the hello needs."""
-    if hello.get("exclude") and not has_feature(response, "selection"):
-        raise older_agent("exclude")
-    if hello.get("files") and not has_feature(response, "files"):
-        raise older_agent("files")
-    if hello.get("kind") and not has_feature(response, "kind"):
-        raise older_agent("kind")
-    if hello.get("checkpoint_dir") and not has_feature(response, "checkpoint_dir"):
-        raise older_agent("checkpoint_dir")
-    if hello.get("checkpoint_dir") and hello.get("parts") and not has_feature(response, "checkpoint_parts"):
-        raise older_agent("checkpoint_dir")
-    if hello.get("rows") and not has_feature(response, "parts"):
-        raise older_agent("rows")
-    if hello.get("row_options") and not has_feature(response, "row_options"):
-        raise older_agent("rows")
-    if "frames" in hello and not has_feature(response, "frames"):
-        raise older_agent("fps")
-    for option in "shard", "restore":
-        if option in hello and not has_feature(response, option):
-            raise older_agent(option)
-    if hello.get("no_prefetch") and not has_feature(response, "prefetch"):
-        raise older_agent("prefetch")
-    if "max_outage_ms" in hello and not has_feature(response, "outage"):
-        raise older_agent("max_outage")
-
-
-def older_agent(field: str) -> ConflictError:
-    """Return the error for a field that an agent has not confirmed."""
-    return ConflictError(f"this agent is too old for the option {field}", field=field, remedy="upgrade all agents")
 
 
 def encode(message: Message, data: bytes | memoryview = b"") -> bytes:

@@ -110,7 +110,7 @@ class JobExport:
             raise invalid("path", f"{str(file)!r} is an input of the job, and would be lost: {self._remedy(file)}")
 
     def _keys_of_results(self) -> Iterator[str]:
-        for missing_inputs in False, True:  # an older agent refuses the latter
+        for missing_inputs in False, True:
             reading = Reading(partial=True, missing_inputs=missing_inputs, warns=False, is_for_user=False, scans=False)
             with contextlib.suppress(ConflictError), contextlib.closing(self.read(reading)) as results:
                 yield from (key for _, key, _, _ in results)
@@ -168,7 +168,7 @@ class JobExport:
             yield name if bucket == self.bucket else f"{bucket}/{name}", content_type, data
 
     def _is_input(self, file: Path) -> bool:
-        """Report whether the next run would process a file. With an older agent, each one in the directory counts."""
+        """Report whether the next run would process a file."""
         return any(map(self._selects, _names_below(self.directory, file)))
 
     def _selects(self, name: str) -> bool:
@@ -176,16 +176,16 @@ class JobExport:
         del query["folder"]  # the route may be that of a later step
 
         response = self.client.request("GET", f"{self.route}?{urlencode(query, doseq=True)}")
-        return bool(response.json().get("selects_file")) or not response.headers.get("Framedb-Job-Features")
+        return bool(response.json().get("selects_file"))
 
 
 @contextlib.contextmanager
 def _unless_listing_is_refused() -> Iterator[None]:
-    """End a block quietly if a narrow token or an older agent cannot list the inputs."""
+    """End a block quietly if a narrow token cannot list the inputs."""
     try:
         yield
     except Error as e:
-        if e.code != "forbidden" and e.field != "inputs":
+        if e.code != "forbidden":
             raise
 
 

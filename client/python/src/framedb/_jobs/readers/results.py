@@ -9,10 +9,10 @@ import itertools
 import logging
 import re
 import weakref
-from collections.abc import Callable, Generator, Iterable, Iterator
+from collections.abc import Generator, Iterable, Iterator
 from dataclasses import dataclass
 from typing import IO
-from urllib.parse import parse_qs, urlencode
+from urllib.parse import urlencode
 
 from ..._errors import ConflictError, Error, NotFoundError, error_from_json
 from ..._storage.object_file import ObjectFile
@@ -20,7 +20,7 @@ from ..._transport.client import Backoff, Client, final_error, is_transient
 from ..._transport.http import NoResponseError
 from ..bar import printable
 from ..item import JobItem
-from ..wire import Message, Parser, has_feature, older_agent
+from ..wire import Message, Parser
 
 SCAN_WAIT = 600.0  # seconds that an agent may take to go through the objects of a job
 _PIECE = 256 << 10
@@ -43,11 +43,11 @@ class ListedInput:
 
 
 def read_results(
-    client: Client, target: str, fields: Message, if_older: Callable[[], None], prefix: str, in_pieces: bool = False
+    client: Client, target: str, fields: Message, prefix: str, in_pieces: bool = False
 ) -> Generator[tuple[str, str, str, bytes] | ListedInput, None, Message]:
     """Yield the bucket, the input's key, the content type and the bytes of each result.
 
-    `fields` are those of the query. `if_older` is called for an agent that ignores the selection among them.
+    `fields` are those of the query.
     The keys lack `prefix`. With `in_pieces`, a large result of JSON lines comes as several, each with whole lines.
     The objects that `inputs` asks for come as a `ListedInput`, which is valid until the next one.
 
@@ -60,7 +60,7 @@ def read_results(
     while True:
         began, progress = after, dict[str, int]()
         query = urlencode({"after": after, **fields}, doseq=True)
-        with contextlib.closing(_items(client, f"{target}?{query}", if_older, progress)) as items:
+        with contextlib.closing(_items(client, f"{target}?{query}", progress)) as items:
             try:
                 for item, data in items:  # a JobItem for each small result would take a tenth of a table's time
                     bucket, key = item["bucket"], item["key"]
@@ -102,7 +102,7 @@ def _listed(item: JobItem, result: Message, pieces: Iterable[bytes]) -> Iterator
 def read_items(client: Client, target: str, fields: Message) -> Iterator[tuple[Message, bytes]]:
     """Yield the items of one request, which does not resume."""
     try:
-        yield from _items(client, f"{target}?{urlencode(fields, doseq=True)}", lambda: None, {})
+        yield from _items(client, f"{target}?{urlencode(fields, doseq=True)}", {})
     except _InterruptedError as e:
         raise final_error(e.error, uncertain=False) from None
 
@@ -117,14 +117,10 @@ def warn_of_mixture(job: str, mixture: Message) -> None:
 def read_sample(client: Client, target: str, fields: Message, prefix: str) -> list[JobItem]:
     """Return the items of a sample. Their files stay until they are collected."""
     try:
-        found = _items(client, f"{target}?{urlencode(fields, doseq=True)}", lambda: None, {})
+        found = _items(client, f"{target}?{urlencode(fields, doseq=True)}", {})
         items = [JobItem(client, item, data, prefix) for item, data in found]
     except _InterruptedError as e:
         raise final_error(e.error, uncertain=False) from None
-    except NotFoundError as e:
-        if e.field:
-            raise
-        raise older_agent("sample") from e  # it lacks the route
 
     for item in items:
         weakref.finalize(item, item._stack().close)
@@ -173,25 +169,11 @@ def _spooled(pieces: Iterable[bytes]) -> Iterator[bytes]:
     return map(spool.read, sizes)
 
 
-def _items(
-    client: Client, target: str, if_older: Callable[[], None], progress: Message
-) -> Generator[tuple[Message, bytes], None, None]:
+def _items(client: Client, target: str, progress: Message) -> Generator[tuple[Message, bytes], None, None]:
     timeout = client.settings.timeout + SCAN_WAIT
     agent, connection, response = client.run(lambda agent: (agent, *agent.open("GET", target, None, {}, timeout)))
 
     try:
-        for option in ("files", "kind", "missing_inputs", "checkpoint_dir"):
-            if option in parse_qs(target.partition("?")[2]) and not has_feature(response, option):
-                raise older_agent(option)
-        if "of" in parse_qs(target.partition("?")[2]) and not has_feature(response, "checkpoint_parts"):
-            raise older_agent("checkpoint_dir")
-        # Without "begun", a reader still gets the partial results.
-        wanted = parse_qs(target.partition("?")[2]).get("inputs")
-        if wanted not in (None, ["begun"]) and not has_feature(response, "inputs"):
-            raise older_agent("inputs")
-        if not has_feature(response, "selection"):
-            if_older()
-
         for message, data in _messages(response):
             if message["op"] == "item":
                 if "input" in message:

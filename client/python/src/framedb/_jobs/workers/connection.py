@@ -23,7 +23,7 @@ from ..bar import Bar
 from ..directory import seen_files
 from ..executor.signals import STOP_SIGNALS, Signals
 from ..starter import PROGRESS, tell_starter
-from ..wire import MAX_DATA, PROTOCOL, Message, Parser, confirm, encode, encode_start
+from ..wire import MAX_DATA, PROTOCOL, Message, Parser, encode, encode_start
 
 MAX_BACKLOG = 64 << 20  # bytes of answers that wait to be sent. The agent bounds the items.
 
@@ -80,7 +80,7 @@ class Bell:
         self.writer.close()
 
 
-def upgrade(agent: Agent, target: str, hello: Message, timeout: float, warn: Callable[[str], None]) -> socket.socket:
+def upgrade(agent: Agent, target: str, timeout: float, warn: Callable[[str], None]) -> socket.socket:
     """Return a new connection for a worker, and pass the agent's warning to `warn`.
 
     Raises NoResponseError, and Error for a refusal.
@@ -88,14 +88,10 @@ def upgrade(agent: Agent, target: str, hello: Message, timeout: float, warn: Cal
     headers = {"Connection": "Upgrade", "Upgrade": PROTOCOL}
     connection, response = agent.open("GET", target, None, headers, timeout, once=True)
     response.close()
-    try:
-        if response.status != 101:
-            remedy = "is the address right?"
-            raise Error(f"{agent.address} has answered {response.status}, which is not from FrameDB: {remedy}")
-        confirm(hello, response)
-    except Error:
+    if response.status != 101:
         connection.close()
-        raise
+        remedy = "is the address right?"
+        raise Error(f"{agent.address} has answered {response.status}, which is not from FrameDB: {remedy}")
 
     if warning := response.headers.get("Framedb-Job-Warning"):
         warn(warning.encode("latin-1").decode(errors="replace"))  # it may have paths, in UTF-8

@@ -84,7 +84,7 @@ class Runner:
 
     def _upgrade(self, agent: Agent) -> tuple[Agent, socket.socket]:
         run = self._run
-        return agent, upgrade(agent, run.target, run.hello(), run.client.settings.timeout, run.log_agent_warning)
+        return agent, upgrade(agent, run.target, run.client.settings.timeout, run.log_agent_warning)
 
     def _is_patient(self) -> bool:
         return self._run.first_agent is not None and self._run.client.settings.has_default_retry_for()
