@@ -2260,7 +2260,7 @@ paths:
       summary: Store an object, or copy one
       description: |
         The object becomes visible atomically once it is complete. A body that is truncated, does not match its checksum or
-        exceeds the limit is rejected. The limit is 64 GiB in a bucket, with data format 13, and otherwise 10 GiB.
+        exceeds the limit is rejected. The limit is 64 GiB in a bucket, and otherwise 10 GiB.
         Bytes after Content-Length are not part of the body; to detect them, send a checksum as
         a header or as the trailer of a chunked body. With `Expect: 100-continue`, the request is validated before the body
         is sent. A client that stalls for 60 s or averages less than 64 KiB/s is disconnected. A PUT is safe to repeat.
@@ -4570,7 +4570,7 @@ components:
             pattern: {type: string, description: case-insensitive shell pattern for file names; default *}
             done: {type: string, description: 'where files are moved to when their frames are stored; absent DELETES them'}
             subfolders: {type: boolean, description: also watch subdirectories; rejected until all registered agents support it}
-            format: {type: string, description: '`data` stores each file unchanged as an object of `target`, under its relative path; it needs data format 13'}
+            format: {type: string, description: '`data` stores each file unchanged as an object of `target`, under its relative path'}
         camera:
           type: object
           required: [url]
