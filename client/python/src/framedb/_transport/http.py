@@ -149,7 +149,7 @@ class Agent:
         self.index = 0  # Raft index of the latest read
         self._settings = settings
         self.token = settings.token()
-        self._lock = threading.Lock()
+        self._lock = threading.RLock()  # the garbage collector may store a dropped file while this is held
         self.local = Pool(settings.timeout)  # only a unix socket has local connections
         self._idle: list[_Connection] = []
 
@@ -339,5 +339,5 @@ class Agent:
 
     def after_fork(self) -> None:
         """Drop the parent's connections in a forked child."""
-        self._lock = threading.Lock()
+        self._lock = threading.RLock()
         self.close()
