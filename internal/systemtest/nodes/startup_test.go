@@ -54,7 +54,7 @@ func TestAgentStartsAndStopsInOrder(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.DebugLog, "FRAMEDB_LOG_FORMAT=json")
 	p.MustStop()
-	want := []string{"data directory", "TCP listener", "unix listener", "locks of folders", "process driver", "Sentinel connections",
+	want := []string{"data directory", "API tokens", "TCP listener", "unix listener", "locks of folders", "process driver", "Sentinel connections",
 		"Raft store", "disk usage", "buckets", "objects", "last segments", "disk space", "object cache", "backup targets", "other disks", "bucket monitor",
 		"shared memory", "ingest", "consumers", "gossip", "room for members", "connections for placement", "actors", "database addresses", "clocks",
 		"sizes", "REST API", "registration", "registration of the node's traits"}
