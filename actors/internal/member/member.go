@@ -323,6 +323,13 @@ func (m *member) readDatabase(ctx context.Context) (copies.Report, error) {
 		return report, err
 	}
 
+	// A recovery would fill the log, fail or hang, and leave no proof. It is tried only if no other member could give a copy.
+	if copies.Synced(m.stored.Row) > 0 && hasEmptyAriaLog(m.server.Dir) {
+		if err := m.server.Dir.Check(ctx); err != nil {
+			return report, err
+		}
+	}
+
 	// The parameters may be the reason why the server has ended.
 	spec := m.stored.Row.StorageSpec
 	spec.Parameters = wire.StorageParameters{}

@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io/fs"
 	"log/slog"
+	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -128,4 +131,14 @@ func (c *pageChecker) note(ctx context.Context, dir galera.Dir, err error, numbe
 	case ctx.Err() == nil:
 		c.log.Warn("the pages of the member on this node cannot be checked", "err", err)
 	}
+}
+
+func hasEmptyAriaLog(dir galera.Dir) bool {
+	files := os.DirFS(string(dir))
+	names, _ := fs.Glob(files, "data/aria_log*") // the pattern is valid
+
+	return slices.ContainsFunc(names, func(name string) bool {
+		info, err := fs.Stat(files, name)
+		return err == nil && info.Size() == 0
+	})
 }

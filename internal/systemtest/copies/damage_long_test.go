@@ -51,7 +51,7 @@ func TestCopiesGrowAlthoughTheFirstNewMemberDies(t *testing.T) {
 	s.StartReady()
 	s.Agents[0].Framedb("storage create "+instance+" --node-tag site --wait 5m", 0, "1/1")
 	s.write()()
-	s.Agents[0].Framedb("storage update "+instance+" --copies 3 --wait 0s", 0)
+	s.Agents[0].Framedb("storage update "+instance+" --copies 3 --wait 0s", 5, "the work continues")
 
 	var victim *agenttest.Agent
 	agenttest.Must(t, polltest.TryEvery(5*time.Millisecond, patience, polltest.Holds(func() bool {
