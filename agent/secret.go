@@ -10,6 +10,7 @@ import (
 	"github.com/framedb/framedb/agent/internal/datadir"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/kubernetes"
+	"github.com/framedb/framedb/internal/disk/atomicfile"
 	"github.com/framedb/framedb/internal/peers/peerauth"
 	"github.com/framedb/framedb/raftstore"
 )
@@ -24,6 +25,11 @@ func openSecret(ctx context.Context, a *agent) (err error) {
 
 	if a.secret, err = config.ReadSecret(&a.cfg); err != nil {
 		return wire.InField("secret_file", err)
+	}
+
+	// The file may have been copied a moment ago. A power cut would leave it empty, and the agent could not start again.
+	if err := atomicfile.TrySyncDir(a.cfg.SecretFile); err != nil {
+		a.log.Warn("the secret may not be on the disk yet", "err", err)
 	}
 
 	a.prover = peerauth.NewProver(a.secret)
