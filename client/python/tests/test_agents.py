@@ -102,9 +102,11 @@ def test_warm_without_a_token_names_the_command(secured_agent: tuple[Agent, Path
     agent, files = secured_agent
 
     # Like the default addresses, these begin with a socket that does not exist.
-    with framedb.connect(["unix:///nowhere/agent.sock", agent.tcp], ca_file=str(files / "ca"), retry_for=0) as db:
-        with pytest.raises(framedb.PermissionDeniedError, match="framedb token create"):
-            db.objects("corpus").warm()
+    with (
+        framedb.connect(["unix:///nowhere/agent.sock", agent.tcp], ca_file=str(files / "ca"), retry_for=0) as db,
+        pytest.raises(framedb.PermissionDeniedError, match="framedb token create"),
+    ):
+        db.objects("corpus").warm()
 
 
 def test_client_without_token_waits_for_its_own_agent(secured_agent: tuple[Agent, Path]) -> None:

@@ -1,4 +1,4 @@
-"""The local connection with agents that restart, freeze or change their tokens, and with the latest release's package."""
+"""The local connection with agents that restart, freeze or change tokens, and with the latest release's package."""
 
 from __future__ import annotations
 

@@ -76,7 +76,7 @@ class RowJob(Job):
             faults = [part.fault for part in first]
 
             query = self._selection() | Reading.listing("all", key=self._prefix + item.key, scans=False).query()
-            for listed in read_results(self._client, f"{self._path}/results", query, lambda: None, self._prefix, True):
+            for listed in read_results(self._client, f"{self._path}/results", query, self._prefix, True):
                 if isinstance(listed, ListedInput):
                     check_hidden_columns(listed, kind, first)
 
