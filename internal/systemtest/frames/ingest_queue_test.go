@@ -44,7 +44,7 @@ func TestCommandsRefuseSmallSizesWithoutAUnit(t *testing.T) {
 	a := agenttest.Start(t, "FRAMEDB_MARIADBD=/nonexistent/mariadbd")
 	a.Framedb("bucket create b --size 500", 2, "500 has no unit")
 	a.Framedb("bucket create b --size 500B", 0)
-	a.Framedb("export", 0, "size: 500B")
+	a.Framedb("export", 0, `size: "500B"`)
 	a.Framedb("ingestion set cam --target b --batch-bytes 4", 2, "4 has no unit")
 
 	file := filepath.Join(t.TempDir(), "framedb.yaml")
