@@ -87,6 +87,7 @@ func (w *dataFixture) files() (names []string) {
 func (w *dataFixture) fetchUntil(left ...string) {
 	w.t.Helper()
 	w.eventually("the files are dealt with", func() error {
+		w.clock.add(watch.Quiet)
 		_, err := w.fetch(w.t.Context())
 		if got := w.files(); !slices.Equal(got, left) {
 			return errors.Join(err, errors.New("got the files "+strings.Join(got, ", ")))
@@ -115,6 +116,7 @@ func TestDataInput(t *testing.T) {
 
 	for name, test := range map[string]func(*dataFixture){
 		"stores any file under its path":         testDataStoresAnyFile,
+		"waits for writers that come back":       testDataWaitsForWriters,
 		"replaces no object":                     testDataReplacesNoObject,
 		"replaces no object that comes late":     testDataReplacesNoLateObject,
 		"stores a file once after a lost answer": testDataStoresOnce,
@@ -153,6 +155,31 @@ func testDataStoresAnyFile(w *dataFixture) {
 	if got, _ := w.Store.Stat(w.t.Context(), "day 1/ä.png"); got.ContentType != "image/png" {
 		w.t.Errorf("got the type %q, want image/png", got.ContentType)
 	}
+}
+
+// Each writer has closed its file, and comes back just before the file would be taken.
+func testDataWaitsForWriters(w *dataFixture) {
+	w.write("scan.pdf", nil, 0)
+	w.write("rows.jsonl", []byte("1\n"), 0)
+	w.write("clip.mp4.5dA1c09B", []byte("video"), 0)
+	for _, pause := range []time.Duration{0, watch.Quiet - 1} {
+		w.clock.add(pause)
+		if n, err := w.fetch(w.t.Context()); n > 0 || err != nil {
+			w.t.Fatalf("after %v: got %d files taken and %v, want none", pause, n, err)
+		}
+	}
+	if got := w.Status().Skipped; len(got) > 0 {
+		w.t.Errorf("got %v, want no file to count as skipped yet", got)
+	}
+
+	w.write("scan.pdf", []byte("pages"), 0)
+	w.write("rows.jsonl", []byte("2\n"), os.O_APPEND)
+	if err := os.Rename(w.dir.Path("clip.mp4.5dA1c09B"), w.dir.Path("clip.mp4")); err != nil {
+		w.t.Fatal(err)
+	}
+
+	w.fetchUntil()
+	w.wantObjects(map[string]string{"scan.pdf": "pages", "rows.jsonl": "1\n2\n", "clip.mp4": "video"})
 }
 
 func testDataReplacesNoObject(w *dataFixture) {
@@ -249,6 +276,7 @@ func testDataWaits(w *dataFixture) {
 	for _, code := range []wire.Code{wire.CodeUnavailable, wire.CodeForbidden, wire.CodeNotFound} {
 		w.hooks.before = func(objects.Key) error { return wire.Errorf(code, "away") }
 		w.eventually("the fetch fails", func() error {
+			w.clock.add(watch.Quiet)
 			if _, err := w.fetch(w.t.Context()); wire.CodeOf(err) != code {
 				return errors.Join(errors.New("got another result"), err)
 			}

@@ -63,7 +63,8 @@ type leftoverFile struct {
 func newDirFetcher(f *Fetcher, log *slog.Logger) *dirFetcher {
 	d := &dirFetcher{Fetcher: f, log: log, leftovers: map[string]leftoverFile{}, now: f.clock()}
 	d.dir = watch.Open(watch.Config{
-		Path: f.Input.Path, Pattern: f.Input.Glob, Subfolders: f.Input.Subfolders, Except: []string{d.doneDir(), d.badDir()}, Now: d.now, NoLeases: f.noLeases,
+		Path: f.Input.Path, Pattern: f.Input.Glob, Subfolders: f.Input.Subfolders, Except: []string{d.doneDir(), d.badDir()},
+		AwaitQuiet: f.Input.Target != "", Now: d.now, NoLeases: f.noLeases,
 	})
 	return d
 }

@@ -52,8 +52,13 @@ func (d *Dir) Skipped() []Skipped {
 	for name, reason := range d.skipped {
 		add(name, reason)
 	}
+	now := d.cfg.Now()
 	for name, f := range d.waiting {
-		add(name, cmp.Or(f.reason, beingWritten))
+		// Each new file waits then, so a busy directory would always have skipped files.
+		isOnTime := d.cfg.AwaitQuiet && f.reason == "" && now.Sub(f.found) < 2*Quiet
+		if !isOnTime {
+			add(name, cmp.Or(f.reason, beingWritten))
+		}
 	}
 	all := make([]Skipped, 0, len(reasons))
 	for _, s := range reasons {

@@ -24,7 +24,7 @@ import (
 const (
 	// Pause is the timeout of Wait, and the polling interval for an open file.
 	Pause = 500 * time.Millisecond
-	// Quiet is how long a file must stay unchanged if its writers cannot be detected.
+	// Quiet is how long a file must stay unchanged if its writers cannot be detected, or may return.
 	Quiet = 10 * time.Second
 	// QuietOpen replaces Quiet for a file that was written and not closed, according
 	// to the events. It is finite because the close event can be lost.
@@ -42,6 +42,9 @@ type Config struct {
 	Subfolders bool
 	// Except are directories below Path that are left out.
 	Except []string
+	// AwaitQuiet makes a closed file wait until it has not changed for Quiet. Writers come back to
+	// fill it, append to it, rename it or set its time.
+	AwaitQuiet bool
 	// Now is the clock; nil is time.Now.
 	Now func() time.Time
 
@@ -86,6 +89,7 @@ type file struct {
 	last      event     // the last write or close
 	reason    string    // why it is not ready; empty means beingWritten
 	seen      time.Time // when it was last listed
+	found     time.Time // when it was first listed
 	unwatched bool      // a listing found it, so its earlier events are unknown
 }
 
@@ -282,7 +286,7 @@ func (d *Dir) entry(name string, e fs.DirEntry, now time.Time, last event) {
 	}
 	f := d.files[name]
 	if f == nil {
-		f = &file{File: File{Name: name}}
+		f = &file{File: File{Name: name}, found: now}
 		d.files[name], d.waiting[name] = f, f
 	}
 	if f.seen = now; last != eventOther {
@@ -340,6 +344,9 @@ func (d *Dir) checkComplete(name string, f *file, now time.Time) {
 		} else if f.last != eventClosed {
 			wait = Quiet - now.Sub(at.Since)
 		}
+	}
+	if d.cfg.AwaitQuiet && wait <= 0 {
+		wait = Quiet - now.Sub(at.Since)
 	}
 	if wait > 0 {
 		f.due = now.Add(min(wait, Quiet))
