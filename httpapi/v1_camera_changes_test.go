@@ -103,7 +103,7 @@ func TestCameraRemovalKeepsOtherInputs(t *testing.T) {
 	t.Parallel()
 	for name, settings := range map[string]string{
 		"queue":     `{"ttl_ms":7,"queue":{"kind":"list","cluster":"alpha","key":"q"}}`,
-		"directory": `{"ttl_ms":7,"directory":{"node":"n1","path":"/in"}}`,
+		"directory": `{"ttl_ms":7,"directory":{"node":"n1","path":"/in","delete":true}}`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := newAPI(t).populate()

@@ -57,7 +57,7 @@ func TestRecordURLEndsWithCameraOfSourceThatStays(t *testing.T) {
 	changeGate(a, "POST", gateWithMainStream).want(t, 201)
 
 	settings := settingsOfGate(a)
-	settings.Directory = &wire.IngestDirectory{Node: "n1", Path: "/in"}
+	settings.Directory = &wire.IngestDirectory{Node: "n1", Path: "/in", Delete: true}
 	body, _ := json.Marshal(settings)
 	requestFrom(a, "127.0.0.1:4000", "PUT", "/v1/ingestions/gate", string(body)).want(t, 200)
 

@@ -10,7 +10,7 @@ import (
 
 func TestIngestionStoresSubfolders(t *testing.T) {
 	a, _ := ingestAPI(t)
-	spec := fmt.Sprintf(`{"directory":{"node":%q,"path":"/in","subfolders":true}}`, a.store.View().Nodes()[0].Name)
+	spec := fmt.Sprintf(`{"directory":{"node":%q,"path":"/in","delete":true,"subfolders":true}}`, a.store.View().Nodes()[0].Name)
 	if got := decoded[wire.Ingestion](t, a.do("PUT", "/v1/ingestions/cam-1", spec, "Content-Type", "application/json").want(t, 200)); !got.Directory.Subfolders {
 		t.Errorf("stored %+v", got)
 	}

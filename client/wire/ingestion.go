@@ -113,7 +113,7 @@ type IngestQueue struct {
 }
 
 // IngestDirectory is a watched directory on one node. The pictures in each file are stored
-// as frames. The file is then deleted, unless Done is set.
+// as frames. The file is then moved to Done, or else deleted.
 type IngestDirectory struct {
 	Node NodeName `json:"node"`
 	Path string   `json:"path"` // absolute
@@ -123,6 +123,8 @@ type IngestDirectory struct {
 	// Done is the directory that files are moved to once their frames are stored. If it is
 	// empty, the original files are deleted.
 	Done string `json:"done,omitempty"`
+	// Delete confirms that the files are deleted. See [IngestionSpec.CheckDeletion].
+	Delete bool `json:"delete,omitempty"`
 	// Subfolders includes the directories below Path, such as one for each day. All registered
 	// agents must support it.
 	Subfolders bool `json:"subfolders,omitempty"`
@@ -206,6 +208,27 @@ func (s *IngestionSpec) Validate() error {
 	return s.Record.validate()
 }
 
+// CheckDeletion refuses a directory whose files would be deleted unasked, although their frames are
+// only in memory. A directory that the stored settings treat in this way stays valid.
+//
+// Errors: ErrInvalidArgument with Field "directory.done".
+func (s *IngestionSpec) CheckDeletion(stored *IngestionSpec) error {
+	if !s.deletesOnlyCopy() || s.Directory.Delete {
+		return nil
+	}
+
+	d := s.Directory
+	if stored.deletesOnlyCopy() && stored.Directory.Node == d.Node && path.Clean(stored.Directory.Path) == path.Clean(d.Path) {
+		return nil
+	}
+	return InField("directory.done", Errorf(CodeInvalidArgument, "a cluster keeps frames only for a while, so the files in %q need a choice: "+
+		"give a directory to move them to, or delete them with --directory-delete (directory.delete), or give a bucket as the target", d.Path))
+}
+
+func (s *IngestionSpec) deletesOnlyCopy() bool {
+	return s.Directory != nil && s.Directory.Done == "" && s.Target == ""
+}
+
 func (q *IngestQueue) validate() error {
 	switch {
 	case q == nil:
@@ -235,6 +258,9 @@ func (d *IngestDirectory) validate() error {
 	}
 	if d.Done != "" && (!path.IsAbs(d.Done) || path.Clean(d.Done) == path.Clean(d.Path)) {
 		return InField("directory.done", Errorf(CodeInvalidArgument, "%q is no absolute path of another directory", d.Done))
+	}
+	if d.Done != "" && d.Delete {
+		return InField("directory.delete", Errorf(CodeInvalidArgument, "files are either moved to %q or deleted: give only one of the two", d.Done))
 	}
 	if d.Format != "" && d.Format != DirectoryData {
 		return InField("directory.format", Errorf(CodeInvalidArgument, "%.60q is unknown: give %q, or nothing for images", d.Format, DirectoryData))

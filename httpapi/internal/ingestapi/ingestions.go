@@ -49,6 +49,9 @@ func (s *Service) PutIngestion(c *gin.Context, in *wire.IngestionSpec) (web.Repl
 	if err := s.checkFormat(source, in.Directory); err != nil {
 		return web.Reply{}, err
 	}
+	if err := s.checkDeletion(c, source, in); err != nil {
+		return web.Reply{}, err
+	}
 	if err := placement.CheckRoom(s.cfg.Store.View(), source, in); err != nil {
 		return web.Reply{}, err
 	}
@@ -58,6 +61,17 @@ func (s *Service) PutIngestion(c *gin.Context, in *wire.IngestionSpec) (web.Repl
 	}
 	row, _, err := control.Propose[wire.Ingestion](s.cfg.Control, c, state.PutIngestion{Source: source, Spec: *in, ModifyIndex: expected})
 	return web.Reply{Body: row}, err
+}
+
+// checkDeletion refuses only after this agent has caught up, because the stored settings may allow it.
+func (s *Service) checkDeletion(c *gin.Context, source wire.SourceID, in *wire.IngestionSpec) error {
+	check := func(v *state.View) error {
+		if stored, found := v.Ingestion(source); found {
+			return in.CheckDeletion(&stored.IngestionSpec)
+		}
+		return in.CheckDeletion(&wire.IngestionSpec{})
+	}
+	return check(s.cfg.Control.ViewWith(c.Request.Context(), func(v *state.View) bool { return check(v) == nil }))
 }
 
 // checkTarget refuses the name of a set of buckets, which only a recording takes. The store would call it unknown.

@@ -73,7 +73,7 @@ func (p *planner) planIngestions() {
 			continue
 		}
 		old, exists := live[in.Source]
-		if !p.checkCamera(e, in, old) || !p.checkRecordURL(e, in, old) || !p.check(e, in.Validate()) {
+		if !p.checkCamera(e, in, old) || !p.checkRecordURL(e, in, old) || !p.check(e, in.Validate(), in.CheckDeletion(&old.IngestionSpec)) {
 			continue
 		}
 		in.CameraFile, in.cameraErr = "", nil

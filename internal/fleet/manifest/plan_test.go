@@ -118,7 +118,8 @@ func TestPlanRefusesBadEntries(t *testing.T) {
 		"clusters: [{name: b, node_tag: t, max_memory_policy: allkeys-lru}]\nmappings: [{source_id: c, cluster: b, metadata: {groups: true}}]": "evicts frames",
 		"ingestions: [{source_id: cam, target: db}]":                                                                                           `"db" would not exist`,
 		"ingestions: [{source_id: c, queue: {cluster: x, key: k}}]":                                                                            "queue.cluster",
-		"ingestions: [{source_id: c, directory: {node: x, path: /in}}]":                                                                        "directory.node",
+		"ingestions: [{source_id: c, directory: {node: x, path: /in}}]":                                                                        "directory.done",
+		"ingestions: [{source_id: c, directory: {node: x, path: /in, delete: true}}]":                                                          "directory.node",
 		"groups:\n- {group: h, sources: ['gate-*, door-*']}":                                                                                   `line 2: group "h": sources: no source can match`,
 		"groups: [{group: h}]": "sources",
 	} {

@@ -258,7 +258,7 @@ func pullInputs(t *testing.T, c *client.Client, rdb *redis.Client) []ingestPath 
 			if err := os.Mkdir(dir, 0o700); err != nil {
 				return err
 			}
-			set(t.Context(), source, wire.IngestionSpec{Directory: &wire.IngestDirectory{Node: nodeOf(t, c), Path: dir}})
+			set(t.Context(), source, wire.IngestionSpec{Directory: &wire.IngestDirectory{Node: nodeOf(t, c), Path: dir, Delete: true}})
 			return os.WriteFile(filepath.Join(dir, s.name), s.data, 0o600)
 		}, settled: func(source wire.SourceID, s sample) (bool, error) {
 			_, err := os.Stat(filepath.Join(in, string(source), s.name))

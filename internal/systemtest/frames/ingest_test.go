@@ -159,7 +159,7 @@ func TestIngestAcceptsEveryInput(t *testing.T) {
 		return nil
 	})
 	// An unreadable input is reported to the user, not only logged.
-	p.Change(http.MethodPut, "/v1/ingestions/cam-2", fmt.Sprintf(`{"directory": {"node": %q, "path": %q}}`, node, filepath.Join(p.Dir, "nowhere")))
+	p.Change(http.MethodPut, "/v1/ingestions/cam-2", fmt.Sprintf(`{"directory": {"node": %q, "path": %q, "delete": true}}`, node, filepath.Join(p.Dir, "nowhere")))
 	api := p.Client()
 	polltest.Eventually(t, func() error {
 		st, err := api.IngestStatus(t.Context(), "cam-2")

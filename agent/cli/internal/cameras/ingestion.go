@@ -45,9 +45,10 @@ The command prints each input and recording that it removes, and asks first on a
 To change only some settings, use ingestion update, camera update or recording start.
 
 With --directory, an agent ingests the pictures in each file of a directory after its
-writer has closed it. The file is then DELETED, unless --directory-done names a
-directory to move it to. With --format data and --target, each file of any kind is
-stored unchanged instead, as an object whose key is its path below the directory.
+writer has closed it. It then moves the file to --directory-done, or DELETES it.
+Without --target, deleting needs --directory-delete. With --format data and --target,
+each file of any kind is stored unchanged instead, once it has not changed for 10 s.
+Its key is its path below the directory.
 
 With --camera, an agent decodes a network camera and reconnects whenever it fails.
 Responses show its URL as rtsp://host:port/...; give that form to keep the stored URL
@@ -82,7 +83,7 @@ and login.`,
 
 // printIngestion prints changed settings, with their warnings.
 func printIngestion(ctx context.Context, s *command.Session, in *wire.Ingestion) error {
-	if d := in.Directory; d != nil && d.Done == "" {
+	if d := in.Directory; d != nil && d.Done == "" && !d.Delete {
 		stored := "their frames"
 		if d.Format == wire.DirectoryData {
 			stored = "they"
@@ -111,11 +112,12 @@ func (fl *ingestionFlags) add(a *command.App, cmd *cobra.Command) {
 	f.StringVar(&fl.queue.Key, "queue-key", "", "the key of the queue, to which producers LPUSH, or XADD the field frame")
 	f.StringVar((*string)(&fl.queue.Kind), "queue-kind", string(wire.QueueList), "list or stream")
 	f.StringVar(&fl.queue.Group, "queue-group", "", "the consumer group of a stream (default framedb)")
-	f.StringVar(&fl.directory.Path, "directory", "", "ingest the files of this directory, and delete them unless --directory-done is given")
+	f.StringVar(&fl.directory.Path, "directory", "", "ingest the files of this directory, and then move or delete them")
 	f.StringVar((*string)(&fl.directory.Node), "directory-node", "", "the node that has the directory")
 	f.StringVar(&fl.directory.Pattern, "directory-pattern", "", "only files that match this pattern, such as *.jpg; case is ignored (default *)")
 	f.BoolVar(&fl.directory.Subfolders, "directory-subfolders", false, "include subdirectories")
-	f.StringVar(&fl.directory.Done, "directory-done", "", "move files here after their frames are stored (default: delete them)")
+	f.StringVar(&fl.directory.Done, "directory-done", "", "move files here after their frames are stored")
+	f.BoolVar(&fl.directory.Delete, "directory-delete", false, "delete files after their frames are stored (the default with --target)")
 	f.StringVar((*string)(&fl.directory.Format), "format", "", "data stores each file of --directory unchanged in --target (default: the files hold images)")
 	command.Must(cmd.RegisterFlagCompletionFunc("target", a.CompleteStorage(-1)))
 	command.Must(cmd.RegisterFlagCompletionFunc("queue-cluster", a.CompleteClusters(-1)))
@@ -133,7 +135,8 @@ func (fl *ingestionFlags) toSpec(cmd *cobra.Command) (wire.IngestionSpec, error)
 		}
 		spec.Queue = &fl.queue
 	}
-	if given("directory") || given("directory-node") || given("directory-pattern") || given("directory-done") || given("directory-subfolders") || given("format") {
+	directoryFlags := []string{"directory", "directory-node", "directory-pattern", "directory-done", "directory-delete", "directory-subfolders", "format"}
+	if slices.ContainsFunc(directoryFlags, given) {
 		if fl.directory.Node == "" || fl.directory.Path == "" {
 			return spec, command.Usagef(cmd, "give --directory and --directory-node, or neither")
 		}
@@ -156,8 +159,8 @@ func inFlag(err error) error {
 		"queue.cluster": "--queue-cluster", "queue.key": "--queue-key", "queue.kind": "--queue-kind", "queue.group": "--queue-group",
 		"directory.path": "--directory", "directory.node": "--directory-node",
 		"directory.pattern": "--directory-pattern", "directory.done": "--directory-done", "directory.subfolders": "--directory-subfolders",
-		"directory.format": "--format",
-		"camera":           "--camera", "camera.url": "--camera", "camera.login": "--camera-login-file", "camera.node": "--camera-node", "fps": "--fps", "pixels": "--pixels",
+		"directory.format": "--format", "directory.delete": "--directory-delete",
+		"camera": "--camera", "camera.url": "--camera", "camera.login": "--camera-login-file", "camera.node": "--camera-node", "fps": "--fps", "pixels": "--pixels",
 		"camera.ca": "--camera-ca-file", "keyframes": "--keyframes", "rotate": "--rotate", "fit": "--fit", "on_demand": "--on-demand", "record.only": "--record-only",
 		"record": "--record", "record.instance": "--record", "record.keep_ms": "--record-keep (in ms)", "record.url": "--record-url", "record.offset_ms": "--record-offset (in ms)",
 	})

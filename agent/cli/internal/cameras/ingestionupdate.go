@@ -58,6 +58,12 @@ func ingestionOrDefaults(ctx context.Context, s *command.Session, source wire.So
 func (fl *ingestionFlags) overlay(cmd *cobra.Command, spec *wire.IngestionSpec) (named bool) {
 	queue := cmp.Or(spec.Queue, &wire.IngestQueue{Kind: wire.QueueList})
 	directory := cmp.Or(spec.Directory, &wire.IngestDirectory{})
+
+	// One choice for the stored files replaces the other.
+	if fl.directory.Delete || fl.directory.Done != "" {
+		directory.Done, directory.Delete = "", false
+	}
+
 	for flag, set := range map[string]func(){
 		"target":               func() { spec.Target = fl.spec.Target },
 		"sizes":                func() { spec.Sizes = fl.spec.Sizes },
@@ -79,6 +85,7 @@ func (fl *ingestionFlags) overlay(cmd *cobra.Command, spec *wire.IngestionSpec) 
 		"directory-pattern":    func() { directory.Pattern = fl.directory.Pattern },
 		"directory-subfolders": func() { directory.Subfolders = fl.directory.Subfolders },
 		"directory-done":       func() { directory.Done = fl.directory.Done },
+		"directory-delete":     func() { directory.Delete = fl.directory.Delete },
 		"format":               func() { directory.Format = fl.directory.Format },
 	} {
 		if !cmd.Flags().Changed(flag) {

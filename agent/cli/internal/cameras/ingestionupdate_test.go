@@ -76,6 +76,26 @@ func TestIngestionUpdateReadsEachFlagLikeSet(t *testing.T) {
 	}
 }
 
+func TestIngestionUpdateSwitchesBetweenMovingAndDeleting(t *testing.T) {
+	t.Parallel()
+	moving, deleting := wire.IngestDirectory{Done: "/old"}, wire.IngestDirectory{Delete: true}
+
+	for flag, c := range map[string]struct{ stored, want wire.IngestDirectory }{
+		"--directory-delete":    {moving, deleting},
+		"--directory-done=/old": {deleting, moving},
+	} {
+		var flags ingestionFlags
+		cmd := &cobra.Command{}
+		flags.add(&command.App{}, cmd)
+		err := cmd.ParseFlags([]string{flag})
+
+		flags.overlay(cmd, &wire.IngestionSpec{Directory: &c.stored})
+		if err != nil || c.stored != c.want {
+			t.Errorf("%s: got %+v and %v, want %+v", flag, c.stored, err, c.want)
+		}
+	}
+}
+
 func TestIngestionIsSent(t *testing.T) {
 	t.Parallel()
 	f := newFakeAPI(t)
