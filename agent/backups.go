@@ -29,14 +29,15 @@ const maxPlanned = 2
 
 // backups holds the configured backup targets and runs scheduled backups.
 type backups struct {
-	targets []backup.Target
-	repos   map[wire.BackupTargetName]*backup.Repository
-	store   func(wire.FrameDBID) *objects.Store
-	slots   chan struct{} // semaphore for maxPlanned
-	now     func() time.Time
-	doubts  func() []clocks.Doubt
-	links   func(wire.FrameDBID) []string
-	paths   *backupPaths // nil unless the agent is personal
+	targets  []backup.Target
+	repos    map[wire.BackupTargetName]*backup.Repository
+	store    func(wire.FrameDBID) *objects.Store
+	slots    chan struct{} // semaphore for maxPlanned
+	now      func() time.Time
+	doubts   func() []clocks.Doubt
+	links    func(wire.FrameDBID) []string
+	identity func(wire.FrameDBID) string
+	paths    *backupPaths // nil unless the agent is personal
 }
 
 var (
@@ -50,8 +51,9 @@ func newBackups(targets []backup.Target, cfg backup.Config, store func(wire.Fram
 	b := &backups{
 		targets: targets, repos: map[wire.BackupTargetName]*backup.Repository{},
 		store: store, slots: make(chan struct{}, maxPlanned), now: time.Now,
-		doubts: func() []clocks.Doubt { return nil },
-		links:  func(wire.FrameDBID) []string { return nil },
+		doubts:   func() []clocks.Doubt { return nil },
+		links:    func(wire.FrameDBID) []string { return nil },
+		identity: func(wire.FrameDBID) string { return "" },
 	}
 	for i, t := range targets {
 		repo, err := backup.New(t, cfg)
@@ -87,6 +89,7 @@ func openBackups(_ context.Context, a *agent) error {
 	}
 	a.backups.doubts = a.clocks.Doubts
 	a.backups.links = func(id wire.FrameDBID) []string { return a.store.View().LinkFolders(id) }
+	a.backups.identity = func(id wire.FrameDBID) string { return a.store.View().BucketIdentity(id) }
 	a.lifecycle.started("backup targets", func(context.Context) error { a.backups.close(); return nil })
 	return nil
 }
@@ -194,7 +197,7 @@ func (b *backups) Run(ctx context.Context, id wire.FrameDBID, plan wire.BackupPl
 	}
 
 	report, err := backup.Run(ctx, backup.Job{
-		Name: scheduledJob, Instant: schedule.Last(b.now()), FrameDB: id, Store: b.store(id),
+		Name: scheduledJob, Instant: schedule.Last(b.now()), FrameDB: id, Identity: b.identity(id), Store: b.store(id),
 		Repository: repo, Keep: plan.Keep, SkipDamaged: true, Links: b.links(id),
 	})
 	if err == nil && report.SkippedDamaged > 0 {

@@ -4569,8 +4569,9 @@ components:
             path: {type: string}
             pattern: {type: string, description: case-insensitive shell pattern for file names; default *}
             done: {type: string, description: 'where files are moved to when their frames are stored; absent DELETES them'}
+            delete: {type: boolean, description: 'confirms the deletion; a new directory without `target` needs this or `done`'}
             subfolders: {type: boolean, description: also watch subdirectories; rejected until all registered agents support it}
-            format: {type: string, description: '`data` stores each file unchanged as an object of `target`, under its relative path'}
+            format: {type: string, description: '`data` stores each file unchanged as an object of `target`, under its relative path, once it has not changed for 10 s'}
         camera:
           type: object
           required: [url]
@@ -4809,6 +4810,8 @@ components:
       properties: &backupFields
         name: {$ref: '#/components/schemas/BackupName'}
         framedb_id: {$ref: '#/components/schemas/FrameDBID'}
+        identity: {type: string, description: 'that of the bucket, if the backup records one'}
+        foreign: {type: boolean, description: 'the present bucket of this name has another identity, so its schedule never deletes this backup'}
         instant: {type: string, format: date-time, description: the scheduled time of the backup}
         prefixes: {type: array, items: {type: string}}
         keys: {type: array, items: {type: string}}

@@ -48,7 +48,7 @@ type CreateBackup struct {
 	// its name.
 	Name BackupName `json:"name,omitempty"`
 	// Prefixes and Keys select the objects. If both are empty, all objects are selected. Every
-	// key in Keys must exist.
+	// key in Keys must exist, and every prefix must match an object.
 	Prefixes []string `json:"prefixes,omitempty"`
 	Keys     []string `json:"keys,omitempty"`
 	// SkipDamaged skips corrupt objects. By default they fail the backup.
@@ -61,7 +61,7 @@ type RestoreBackup struct {
 	// To is the instance to restore to. It defaults to the one that was backed up.
 	To FrameDBID `json:"to,omitempty"`
 	// Prefixes and Keys select the objects. If both are empty, all objects are selected. Every
-	// key in Keys must be in the backup.
+	// key in Keys must be in the backup, and every prefix must match an object there.
 	Prefixes []string `json:"prefixes,omitempty"`
 	Keys     []string `json:"keys,omitempty"`
 	// Overwrite replaces existing objects that differ from the backup. By default they are
@@ -81,6 +81,11 @@ type VerifyBackup struct {
 type Backup struct {
 	Name    BackupName `json:"name"`
 	FrameDB FrameDBID  `json:"framedb_id"`
+	// Identity is that of the bucket, if the backup records one. See Bodies.
+	Identity string `json:"identity,omitempty"`
+	// Foreign is set in a list if the present bucket of this name has another identity. Its schedule
+	// never deletes such a backup.
+	Foreign bool `json:"foreign,omitempty"`
 	// Instant is the scheduled time of the backup. It is zero for a manual backup.
 	Instant time.Time `json:"instant,omitzero"`
 	// Prefixes and Keys are the requested selection. Both are empty for a full backup.

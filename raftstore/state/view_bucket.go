@@ -12,6 +12,14 @@ func (v *View) BucketsOf(set wire.FrameDBID) (members []*wire.PersistentInstance
 	return members
 }
 
+// BucketIdentity returns the identity of a bucket, or "" for any other name.
+func (v *View) BucketIdentity(id wire.FrameDBID) string {
+	if p, found := v.Persistent(id); found && p.Bodies != nil {
+		return p.Bodies.Identity
+	}
+	return ""
+}
+
 // LinkFolders returns the sorted folders of a bucket's links. Any other instance has none.
 func (v *View) LinkFolders(id wire.FrameDBID) (folders []string) {
 	if p, found := v.Persistent(id); found {

@@ -115,8 +115,13 @@ func (s *Service) ListBackups(c *gin.Context) (web.Reply, error) {
 		if err != nil {
 			return web.Reply{}, backupError(err)
 		}
+
+		view := s.cfg.View()
+		_, exists := view.Persistent(id)
 		for i := range all {
-			list = append(list, backupRow(&all[i]))
+			row := backupRow(&all[i])
+			row.Foreign = exists && row.Damaged == "" && row.Identity != view.BucketIdentity(id)
+			list = append(list, row)
 		}
 	}
 
@@ -184,7 +189,7 @@ func (s *Service) CreateBackup(c *gin.Context, in *wire.CreateBackup) (web.Reply
 		return web.Reply{}, err
 	}
 	opts := backup.Options{Name: in.Name, Selection: selectionOf(in.Prefixes, in.Keys), SkipDamaged: in.SkipDamaged}
-	opts.Links = s.cfg.View().LinkFolders(id)
+	opts.Links, opts.Identity = s.cfg.View().LinkFolders(id), s.cfg.View().BucketIdentity(id)
 	return streamJob(s, c, in.Name, func(ctx context.Context, progress func(backup.Progress)) (wire.BackupReport, error) {
 		opts.Progress = progress
 		report, err := at.repo.Backup(ctx, at.id, store, opts)
@@ -259,7 +264,8 @@ func selectionOf(prefixes, keys []string) backup.Selection {
 
 func backupRow(s *backup.Summary) wire.Backup {
 	return wire.Backup{
-		Name: s.Name, FrameDB: s.FrameDB, Instant: s.Instant, Prefixes: givenPrefixes(s.Selection.Prefixes), Keys: texts(s.Selection.Keys),
+		Name: s.Name, FrameDB: s.FrameDB, Identity: s.Identity, Instant: s.Instant,
+		Prefixes: givenPrefixes(s.Selection.Prefixes), Keys: texts(s.Selection.Keys),
 		Created: s.Created, Finished: s.Finished, Objects: s.Objects, Bytes: s.Bytes,
 		Skipped: s.Skipped, FirstSkipped: skippedRows(s.FirstSkipped), Damaged: s.Damaged,
 	}

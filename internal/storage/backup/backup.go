@@ -15,6 +15,8 @@ import (
 type Options struct {
 	// Name of the backup.
 	Name Name
+	// Identity is that of a bucket, and empty for another instance. It tells buckets of one name apart.
+	Identity string
 	// Selection chooses the objects. The zero value selects all.
 	Selection Selection
 	// SkipDamaged omits damaged and unreadable objects, and counts them in the Summary. Otherwise such an
@@ -52,7 +54,7 @@ type Report struct {
 // uploaded.
 //
 // Errors: ErrAlreadyExists (there is a backup of this name), ErrInvalidArgument
-// with the field of Options, ErrNotFound (one of Selection.Keys), ErrCorrupt,
+// with the field of Options, ErrNotFound (a key or a prefix of Selection), ErrCorrupt,
 // those of the store, and those of Repository.
 func (r *Repository) Backup(ctx context.Context, id wire.FrameDBID, store *objects.Store, opts Options) (report Report, err error) {
 	defer func() { err = withTimeoutCode(err); r.metrics.countRun("backup", err) }()
@@ -228,7 +230,8 @@ const headTimeout = 5 * time.Minute
 // finish commits the backup by writing its head.
 func (br *backupRun) finish(ctx context.Context, start time.Time) (Report, error) {
 	h := head{Run: br.run, Body: br.body.pieces, Summary: Summary{
-		Format: br.body.format(), Name: br.opts.Name, FrameDB: br.id, Job: br.opts.job, Instant: br.opts.instant, Selection: br.opts.Selection,
+		Format: br.body.format(), Name: br.opts.Name, FrameDB: br.id, Identity: br.opts.Identity,
+		Job: br.opts.job, Instant: br.opts.instant, Selection: br.opts.Selection,
 		Created: start.UTC().Round(time.Millisecond), Finished: time.Now().UTC().Round(time.Millisecond),
 		Objects: br.body.objects, Bytes: br.body.bytes,
 	}}

@@ -28,6 +28,8 @@ type Summary struct {
 	Format  int            `json:"format"`
 	Name    Name           `json:"name"`
 	FrameDB wire.FrameDBID `json:"framedb_id"`
+	// Identity is that of Options. Earlier versions did not record it.
+	Identity string `json:"identity,omitempty"`
 	// Job and Instant are set for a scheduled backup.
 	Job     JobName   `json:"job,omitempty"`
 	Instant time.Time `json:"instant,omitzero"`

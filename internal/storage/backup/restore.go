@@ -8,6 +8,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -66,7 +67,7 @@ type Restored struct {
 // others are restored. Objects that are not in the backup are left alone.
 // After an error or a crash, call Restore again: it skips what was restored.
 //
-// Errors: ErrNotFound (the backup, or one of Selection.Keys in it), ErrCorrupt, ErrInvalidArgument,
+// Errors: ErrNotFound (the backup, or a key or a prefix of Selection in it), ErrCorrupt, ErrInvalidArgument,
 // that of the first lost object (ErrConflict if it lies in a link), those of the store, and those of Repository.
 func (r *Repository) Restore(ctx context.Context, id wire.FrameDBID, name Name, to *objects.Store, opts RestoreOptions) (_ Restored, err error) {
 	defer func() { err = withTimeoutCode(err); r.metrics.countRun("restore", err) }()
@@ -117,15 +118,18 @@ func (r *restoreRun) selected(f func(Entry) error) func(Entry) error {
 	}
 }
 
-// measure computes the progress totals and checks that the selected keys are in the
+// measure computes the progress totals and checks that the selected keys and prefixes are in the
 // backup. It reads the whole manifest before the restore changes anything.
 func (r *restoreRun) measure(ctx context.Context) error {
 	missing := map[objects.Key]bool{}
 	for _, k := range r.opts.Selection.Keys {
 		missing[k] = true
 	}
+	unmatched := slices.DeleteFunc(slices.Clone(r.opts.Selection.Prefixes), func(prefix string) bool { return prefix == "" })
+
 	err := r.location.entries(ctx, r.head, r.selected(func(e Entry) error {
 		delete(missing, e.Key)
+		unmatched = slices.DeleteFunc(unmatched, func(prefix string) bool { return strings.HasPrefix(string(e.Key), prefix) })
 		r.tracker.progress.TotalObjects++
 		r.tracker.progress.TotalBytes += e.Size
 		return nil
@@ -137,6 +141,9 @@ func (r *restoreRun) measure(ctx context.Context) error {
 	}
 	for k := range missing {
 		return wire.InField("keys", wire.Errorf(wire.CodeNotFound, "object %q is not in the backup %q", k, r.head.Name))
+	}
+	if err == nil && len(unmatched) > 0 {
+		return errUnmatched(unmatched[0], "the backup "+string(r.head.Name))
 	}
 	return nil
 }

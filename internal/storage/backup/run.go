@@ -16,7 +16,9 @@ type Job struct {
 	// backup.
 	Instant time.Time
 	FrameDB wire.FrameDBID
-	Store   *objects.Store
+	// Identity is as in Options. Only backups with the same one count towards Keep.
+	Identity string
+	Store    *objects.Store
 	// Repository is the destination.
 	Repository *Repository
 	// Keep is how many backups of the job stay; 0 keeps all. See Retain.
@@ -57,7 +59,7 @@ func Run(ctx context.Context, j Job) (Report, error) {
 		return Report{}, err
 	}
 	if j.Keep > 0 {
-		_, err = j.Repository.Retain(ctx, j.FrameDB, j.Name, j.Keep)
+		_, err = j.Repository.retain(ctx, j.FrameDB, j.Identity, j.Name, j.Keep)
 	}
 	_, sweepErr := j.Repository.Sweep(ctx, j.FrameDB)
 	return report, cmp.Or(err, sweepErr)
@@ -71,7 +73,7 @@ func (j Job) backup(ctx context.Context) (Report, error) {
 	}
 	report, err = j.Repository.Backup(ctx, j.FrameDB, j.Store, Options{
 		Name: j.Name.At(j.Instant), Selection: j.Selection, SkipDamaged: j.SkipDamaged, Parallel: j.Parallel, Progress: j.Progress,
-		Links: j.Links, job: j.Name, instant: j.Instant.UTC(),
+		Links: j.Links, Identity: j.Identity, job: j.Name, instant: j.Instant.UTC(),
 	})
 	if wire.CodeOf(err) != wire.CodeAlreadyExists {
 		return report, err

@@ -5,11 +5,13 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
 )
 
 // Selection chooses objects of an instance or a backup. The zero value selects all.
 type Selection struct {
-	// Prefixes selects objects by key prefix. An empty prefix selects all objects.
+	// Prefixes selects objects by key prefix. An empty prefix selects all objects. Any other one
+	// that matches nothing causes ErrNotFound, unless a shorter prefix covers it.
 	Prefixes []string `json:"prefixes,omitempty"`
 	// Keys selects individual objects. A missing object causes ErrNotFound, unless a prefix
 	// also covers its key.
@@ -54,6 +56,11 @@ func (s Selection) normal() (Selection, error) {
 		}
 	}
 	return out, nil
+}
+
+// errUnmatched is returned for a prefix that selects nothing, and so may be mistyped.
+func errUnmatched(prefix, place string) error {
+	return wire.InField("prefixes", wire.Errorf(wire.CodeNotFound, "no key in %s begins with %q: check the prefix", place, prefix))
 }
 
 // covers reports whether the key is under one of the prefixes.

@@ -41,6 +41,8 @@ func (br *backupRun) list(ctx context.Context, withData bool, f func(item) error
 
 func (br *backupRun) listPrefix(ctx context.Context, prefix string, withData bool, f func(item) error) error {
 	opts := objects.ListOptions{Prefix: prefix}
+	isMatched := prefix == "" // an instance may be empty
+
 	for {
 		var batch prefetch.Batch
 		listing := ctx
@@ -59,6 +61,11 @@ func (br *backupRun) listPrefix(ctx context.Context, prefix string, withData boo
 			if err := f(item{info: info, data: batch.Data[info.Key]}); err != nil {
 				return err
 			}
+		}
+
+		isMatched = isMatched || len(page.Objects) > 0
+		if page.Next == "" && !isMatched {
+			return errUnmatched(prefix, string(br.id))
 		}
 		if page.Next == "" {
 			return nil

@@ -183,8 +183,21 @@ func backupCells(b *wire.Backup) []any {
 		note = fmt.Sprintf("%d skipped, the first is %q: %s", b.Skipped, b.FirstSkipped[0].Key, b.FirstSkipped[0].Why)
 	}
 
+	note = command.JoinSet("; ", foreignNote(b), note)
+
 	took := b.Finished.Sub(b.Created).Round(time.Second)
 	return []any{b.FrameDB, b.Name, formatTime(b.Created), took, b.Objects, command.FormatBytes(b.Bytes), selected(b), note}
+}
+
+// foreignNote marks a backup that the schedule of the present bucket never deletes.
+func foreignNote(b *wire.Backup) string {
+	switch {
+	case !b.Foreign:
+		return ""
+	case b.Identity == "":
+		return "names no bucket identity, so it stays until you delete it"
+	}
+	return fmt.Sprintf("of another bucket (%s), so it stays until you delete it", b.Identity)
 }
 
 // selected summarizes which objects a backup covers.

@@ -289,7 +289,8 @@ func (r *repair) backupsBefore(ctx context.Context, target string) (found []back
 		}
 
 		for _, b := range all {
-			if b.Damaged == "" && b.Created.Before(r.salvage.Finished) {
+			isOfAnotherBucket := b.Foreign && b.Identity != ""
+			if b.Damaged == "" && !isOfAnotherBucket && b.Created.Before(r.salvage.Finished) {
 				found = append(found, backupAt{b, wire.BackupTargetName(name)})
 			}
 		}
