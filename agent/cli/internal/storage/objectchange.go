@@ -80,7 +80,7 @@ func removeObjects(ctx context.Context, s *command.Session, args []string, flags
 			all = append(all, deletion{at, objects.Key(n.Key), false})
 			continue
 		}
-		list, _, err := listBelow(ctx, s, at, n.Key, -1)
+		list, err := listNamed(ctx, s, at, n.Key)
 		if err != nil {
 			return err
 		}
@@ -195,6 +195,19 @@ func parseCopy(s *command.Session, from, to string) (src, dst objectdir.Name, er
 	return src, dst, command.Usage(s.Cmd, cmp.Or(objects.Key(src.Key).Validate(), objects.Key(dst.Key).Validate()))
 }
 
+// listNamed returns all objects below a prefix. Only the whole instance may be empty, because a prefix may be mistyped.
+func listNamed(ctx context.Context, s *command.Session, at command.ObjectStore, prefix string) ([]objects.Info, error) {
+	list, _, err := listBelow(ctx, s, at, prefix, -1)
+	if err == nil && len(list) == 0 && prefix != "" {
+		return nil, errNothingBelow(prefix)
+	}
+	return list, err
+}
+
+func errNothingBelow(prefix string) error {
+	return wire.Errorf(wire.CodeNotFound, "there is no object whose key begins with %q", prefix)
+}
+
 // listToCopy returns the objects that src names.
 func listToCopy(ctx context.Context, s *command.Session, in command.ObjectStore, src, dst objectdir.Name) ([]objects.Info, error) {
 	if !src.IsDirectory() {
@@ -202,7 +215,7 @@ func listToCopy(ctx context.Context, s *command.Session, in command.ObjectStore,
 		return []objects.Info{info}, err
 	}
 
-	list, _, err := listBelow(ctx, s, in, src.Key, -1)
+	list, err := listNamed(ctx, s, in, src.Key)
 	// The top of an instance has no object that stands for it.
 	return slices.DeleteFunc(list, func(o objects.Info) bool { return dst.Key == "" && string(o.Key) == src.Key && objectdir.IsFolder(o) }), err
 }

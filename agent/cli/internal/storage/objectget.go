@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -159,7 +160,7 @@ func getDirectory(ctx context.Context, s *command.Session, from objectdir.Name, 
 		return err
 	}
 	if len(list) == 0 {
-		return wire.Errorf(wire.CodeNotFound, "there is no object whose key begins with %q", from.Key)
+		return errNothingBelow(from.Key)
 	}
 	if err := destination.MakeDir(filepath.Clean(dir), 0o755); err != nil {
 		return err
@@ -232,9 +233,7 @@ func getBelow(ctx context.Context, at command.ObjectStore, info objects.Info, pr
 		return m, err
 	}
 	if objectdir.HasSum(info) && info.Size > 0 { // the download of an empty object asks nobody
-		if m, err := download(ctx, at, info, file, t); !errors.Is(err, wire.ErrPrecondition) {
-			return m, err
-		}
+		return download(ctx, at, info, file, t)
 	}
 	if info, err = at.Stat(ctx, info.Key); err != nil {
 		return m, err
@@ -242,7 +241,10 @@ func getBelow(ctx context.Context, at command.ObjectStore, info objects.Info, pr
 	return download(ctx, at, info, file, t)
 }
 
-// download replaces a regular file or a link by the object, resuming a partial download.
+// maxRestarts bounds how often a download begins anew because its object is replaced.
+const maxRestarts = 8
+
+// download replaces a regular file or a link by one version of the object, resuming a partial download.
 func download(ctx context.Context, at command.ObjectStore, info objects.Info, file string, t *transfer) (TransferResult, error) {
 	m := TransferResult{Object: string(at.ID) + "/" + string(info.Key), File: file, Size: &info.Size, Sum: checksumOf(info)}
 	if same, err := isObject(file, info, t); same || err != nil {
@@ -250,16 +252,53 @@ func download(ctx context.Context, at command.ObjectStore, info objects.Info, fi
 		m.Skipped = true
 		return m, err
 	}
+
+	err := fetch(ctx, at, info, PartOf(file, info.Sum), t)
+	for n := 0; isReplaced(err) && n < maxRestarts; n++ {
+		discardPart(PartOf(file, info.Sum), t)
+		info, err = fetchPresent(ctx, at, info, file, t)
+	}
+
 	part := PartOf(file, info.Sum)
-	err := fetch(ctx, at, info, part, t)
-	hasChanged := info.Linked && errors.Is(err, wire.ErrConflict)
-	if hasChanged || errors.Is(err, wire.ErrCorrupt) || errors.Is(err, wire.ErrPrecondition) || errors.Is(err, wire.ErrNotFound) {
-		os.Remove(part) // it cannot be resumed
+	if isReplaced(err) || errors.Is(err, wire.ErrCorrupt) || errors.Is(err, wire.ErrNotFound) {
+		discardPart(part, t) // it cannot be resumed
 	}
 	if err != nil {
 		return m, err
 	}
+
+	m.Sum = checksumOf(info)
 	return m, completePart(part, file, info)
+}
+
+// isReplaced reports whether the version that a read has asked for, or begun with, is gone.
+func isReplaced(err error) bool {
+	return errors.Is(err, wire.ErrPrecondition) || (errors.Is(err, wire.ErrConflict) && wire.AsError(err).Field != "framedb_id")
+}
+
+func discardPart(part string, t *transfer) {
+	if st, err := os.Stat(part); err == nil && os.Remove(part) == nil {
+		t.count(-st.Size())
+	}
+}
+
+// fetchPresent writes whichever version the object has now to its partial download, and returns that
+// version. It sets no condition, which a frequent writer would break each time.
+func fetchPresent(ctx context.Context, at command.ObjectStore, former objects.Info, file string, t *transfer) (objects.Info, error) {
+	r, err := at.Get(ctx, former.Key, objects.GetOptions{})
+	if err != nil {
+		return former, err
+	}
+	defer r.Close()
+
+	info := r.Info()
+	f, err := os.OpenFile(PartOf(file, info.Sum), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
+	if err != nil {
+		return info, err
+	}
+
+	_, err = r.WriteTo(io.MultiWriter(f, t))
+	return info, cmp.Or(err, f.Close())
 }
 
 // completePart gives a download its name. The copy of a linked file also gets its time, for isObject.

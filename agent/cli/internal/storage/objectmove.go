@@ -95,7 +95,7 @@ func moveObjects(ctx context.Context, s *command.Session, src, dst objectdir.Nam
 		return err
 	}
 	if len(list) == 0 {
-		return wire.Errorf(wire.CodeNotFound, "there is no object whose key begins with %q", src.Key)
+		return errNothingBelow(src.Key)
 	}
 	if i := slices.IndexFunc(list, func(o objects.Info) bool { return o.Linked }); i >= 0 {
 		return wire.Errorf(wire.CodeForbidden, "nothing was moved: %q is a linked file, which FrameDB only reads: use object cp",
