@@ -132,8 +132,10 @@ func TestSocketIsFoundFromEnvironment(t *testing.T) {
 	t.Setenv(client.EnvAddr, "")
 	t.Setenv(client.EnvSocket, socket)
 	// Do not connect: a slow probe would move on to a real agent of this machine.
-	want(t, "the addresses", client.Config{}.Addresses(), []string{
-		"unix://" + socket, "unix:///run/framedb/agent.sock", "unix:///var/lib/framedb/agent.sock", "127.0.0.1:5000",
+	want(t, "the addresses", client.Config{}.Addresses(), []string{"unix://" + socket})
+	t.Setenv(client.EnvSocket, "")
+	want(t, "the default addresses", client.Config{}.Addresses(), []string{
+		"unix:///run/framedb/agent.sock", "unix:///var/lib/framedb/agent.sock", "127.0.0.1:5000",
 	})
 	t.Setenv(client.EnvAddr, deadAddr(t)+", unix://"+socket)
 	c := newClient(t, client.Config{})

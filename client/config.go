@@ -38,7 +38,7 @@ type Config struct {
 	// It prefers a local agent and its unix socket. [PersonalAddr] names the user's own agent.
 	// An address of the form http://NAME:TOKEN@host:port gives the token, and replaces TokenFile.
 	//
-	// The default is $FRAMEDB_ADDR. Without that, the client tries $FRAMEDB_SOCKET,
+	// The default is $FRAMEDB_ADDR, or else $FRAMEDB_SOCKET. Without both, the client tries
 	// /run/framedb/agent.sock, /var/lib/framedb/agent.sock and http://127.0.0.1:5000.
 	Addrs []string
 	// AddrsOnly disables discovery, for example to inspect one agent. The client then fails
@@ -97,7 +97,7 @@ func (c Config) withDefaults() Config {
 }
 
 // addresses returns Addrs or its default, best first.
-func (c Config) addresses() (addrs []string) {
+func (c Config) addresses() []string {
 	if len(c.Addrs) > 0 {
 		return c.Addrs
 	}
@@ -105,8 +105,8 @@ func (c Config) addresses() (addrs []string) {
 		return strings.Split(env, ",")
 	}
 	if socket := os.Getenv(EnvSocket); socket != "" {
-		addrs = append(addrs, "unix://"+socket)
+		return []string{"unix://" + socket}
 	}
 	// The TCP address has no scheme, so that CAFile applies to it.
-	return append(addrs, "unix://"+defaultSocket, "unix://"+defaultDataSocket, strings.TrimPrefix(DefaultAddr, "http://"))
+	return []string{"unix://" + defaultSocket, "unix://" + defaultDataSocket, strings.TrimPrefix(DefaultAddr, "http://")}
 }

@@ -83,7 +83,7 @@ func (c *Client) MoveDirectory(ctx context.Context, from, to string) (wire.Direc
 }
 
 func (c *Client) findDirectory(ctx context.Context, in wire.LinkDirectory) (wire.Directory, error) {
-	if len(c.cfg.Addrs) == 0 && os.Getenv(EnvAddr) == "" {
+	if len(c.cfg.Addrs) == 0 && os.Getenv(EnvAddr) == "" && os.Getenv(EnvSocket) == "" {
 		return wire.Directory{}, wire.InField("addr", wire.Errorf(wire.CodeInvalidArgument,
 			"another user's agent may answer at a default address: for a directory, set Config.Addrs or %s, such as to %q", EnvAddr, PersonalAddr))
 	}

@@ -245,10 +245,15 @@ def test_addresses_are_parsed() -> None:
 
 def test_client_tries_default_agent_locations(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("FRAMEDB_ADDR")
-    monkeypatch.setenv("FRAMEDB_SOCKET", "/own/agent.sock")
+    monkeypatch.delenv("FRAMEDB_SOCKET", raising=False)
     addresses = [str(a) for a in framedb.connect()._client.settings.addresses]
-    sockets = ["unix:///own/agent.sock", "unix:///run/framedb/agent.sock", "unix:///var/lib/framedb/agent.sock"]
-    assert addresses == [*sockets, "http://127.0.0.1:5000"]
+    assert addresses == ["unix:///run/framedb/agent.sock", "unix:///var/lib/framedb/agent.sock", "http://127.0.0.1:5000"]
+
+
+def test_named_socket_is_the_only_address(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delenv("FRAMEDB_ADDR")
+    monkeypatch.setenv("FRAMEDB_SOCKET", "/own/agent.sock")
+    assert [str(a) for a in framedb.connect()._client.settings.addresses] == ["unix:///own/agent.sock"]
 
 
 def test_package_imports_quickly() -> None:

@@ -47,10 +47,10 @@ A camera is decoded once for all programs, and can be recorded:
 In Python, one function serves the frames of videos, of a recording and of a camera:
 see framedb.job with fps, and framedb.consume.
 
-The agent is found by --addr, else ` + client.EnvAddr + `, else its unix socket on this
-machine, else ` + client.DefaultAddr + `. If agents use TLS, ` + client.EnvCACert + `
-names the PEM file of their certificate authority. ` + client.EnvTokenFile + ` names the
-file with your token, which framedb token create prints.
+The agent is found by --addr, else ` + client.EnvAddr + `, else ` + client.EnvSocket + `, else its
+unix socket on this machine, else ` + client.DefaultAddr + `. If agents use TLS,
+` + client.EnvCACert + ` names the PEM file of their certificate authority.
+` + client.EnvTokenFile + ` names the file with your token, which framedb token create prints.
 
 Exit codes:
   0  success

@@ -674,7 +674,7 @@ def connect(
     """Return a client. Without arguments it finds the local agent.
 
     `addr` is one or more addresses, http://host:port or unix:///path. Any agent serves the whole deployment. The
-    default is FRAMEDB_ADDR, or else the first that answers of FRAMEDB_SOCKET, /run/framedb/agent.sock,
+    default is FRAMEDB_ADDR, or else FRAMEDB_SOCKET, or else the first that answers of /run/framedb/agent.sock,
     /var/lib/framedb/agent.sock and http://127.0.0.1:5000. "personal" is your own agent, which is started for you.
 
     `ca_file` (FRAMEDB_CACERT) holds the agents' CA, and `token_file` (FRAMEDB_TOKEN_FILE) an API token.

@@ -154,7 +154,7 @@ class Client:
     def expect_default_agent(self) -> None:
         """Raise UnavailableError without a retry if the program has named no agent, and none has ever answered."""
         settings = self.settings
-        if settings.defaults < len(settings.addresses) or not settings.has_default_retry_for():
+        if not settings.defaults or not settings.has_default_retry_for():
             return
 
         try:

@@ -81,7 +81,7 @@ class Settings:
     timeout: float
     retry_for: float
     defaults: int = 0
-    """How many of the last addresses nobody has named."""
+    """How many addresses nobody has named: all of them, or none."""
     caller: str = ""
     """Tells the personal agent with whose AWS credentials it reads for this client."""
     address_token: str = field(default="", repr=False)
@@ -93,11 +93,7 @@ class Settings:
 
     def for_directories(self) -> Settings:
         """Return the settings for a job on a directory. Another user may answer at a default address."""
-        if not self.defaults:
-            return self
-        if named := self.addresses[: -self.defaults]:
-            return replace(self, addresses=named, defaults=0)
-        return self._with_personal(password="")
+        return self._with_personal(password="") if self.defaults else self
 
     def for_temporary_agent(self) -> Settings:
         return self._with_personal(password="", is_temporary=True)
@@ -137,11 +133,9 @@ class Settings:
         if not texts and env.get("FRAMEDB_ADDR"):
             texts = env["FRAMEDB_ADDR"].split(",")
         texts, address_token = _split_token(texts)
-        defaults = []
-        if not texts:
-            has_sockets = hasattr(socket, "AF_UNIX")
-            texts = ["unix://" + env["FRAMEDB_SOCKET"]] if has_sockets and env.get("FRAMEDB_SOCKET") else []
-            defaults = ["unix://" + path for path in _SOCKETS if has_sockets] + [_TCP]
+        if not texts and env.get("FRAMEDB_SOCKET"):
+            texts = ["unix://" + env["FRAMEDB_SOCKET"]]
+        defaults = [] if texts else ["unix://" + path for path in _SOCKETS if hasattr(socket, "AF_UNIX")] + [_TCP]
         if timeout <= 0:
             raise invalid("timeout", f"{timeout} is out of range: give seconds above 0")
 
