@@ -97,6 +97,18 @@ func ReadBody(c *gin.Context, limit, eagerLimit int64) ([]byte, error) {
 	return b, BodyError(err)
 }
 
+// hasBody reports whether a request has more than an empty JSON object, which some clients send with each POST.
+func hasBody(c *gin.Context) bool {
+	const longestEmpty = 16
+	if c.Request.ContentLength == 0 {
+		return false
+	}
+
+	body, err := ReadBody(c, longestEmpty, longestEmpty)
+	text := strings.Join(strings.Fields(string(body)), "")
+	return err != nil || (text != "" && text != "{}")
+}
+
 // BodyError converts the error of reading a body. It passes nil through.
 func BodyError(err error) error {
 	var large *http.MaxBytesError

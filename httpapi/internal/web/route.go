@@ -45,6 +45,8 @@ type Route struct {
 	consumers  bool       // the role Consumer suffices
 	onlyAgents bool       // no token suffices
 
+	refusesBody bool // unless it is a Compat route
+
 	operation traffic.Operation // empty unless the route is counted
 }
 
@@ -66,6 +68,12 @@ func (r Route) OnlyForAgents() Route {
 	return r
 }
 
+// WithoutBody makes the route refuse a body, which its handler would ignore. GET, HEAD and DELETE always do.
+func (r Route) WithoutBody() Route {
+	r.refusesBody = true
+	return r
+}
+
 // Early returns a GET route that needs no token and answers before the agent is ready.
 func Early(path string, h Handler) Route {
 	r := Anyone.Get(path, h)
@@ -75,12 +83,12 @@ func Early(path string, h Handler) Route {
 
 // Get returns a GET route that needs this role.
 func (r Role) Get(path string, h Handler) Route {
-	return Route{Role: r, Method: http.MethodGet, Path: path, Handle: h}
+	return Route{Role: r, Method: http.MethodGet, Path: path, Handle: h}.WithoutBody()
 }
 
 // Head returns a HEAD route that needs this role.
 func (r Role) Head(path string, h Handler) Route {
-	return Route{Role: r, Method: http.MethodHead, Path: path, Handle: h}
+	return Route{Role: r, Method: http.MethodHead, Path: path, Handle: h}.WithoutBody()
 }
 
 // Put returns a PUT route that needs this role.
@@ -100,5 +108,5 @@ func (r Role) Patch(path string, h Handler) Route {
 
 // Delete returns a DELETE route that needs this role.
 func (r Role) Delete(path string, h Handler) Route {
-	return Route{Role: r, Method: http.MethodDelete, Path: path, Handle: h}
+	return Route{Role: r, Method: http.MethodDelete, Path: path, Handle: h}.WithoutBody()
 }

@@ -51,6 +51,9 @@ func (s *Server) run(c *gin.Context, r Route) (Reply, error) {
 	if err := FirstError(s.checkBrowser(c.Request), s.checkDeployment(c.Request), checkAgent(c.Request, &r), s.authorize(c, &r)); err != nil {
 		return Reply{}, err
 	}
+	if r.refusesBody && !r.Compat && hasBody(c) {
+		return Reply{}, wire.Errorf(wire.CodeInvalidArgument, "this route takes no body: give its parameters in the URL, as /openapi.json lists them")
+	}
 	if !r.Early {
 		if err := s.CheckReady(); err != nil {
 			return Reply{}, err
