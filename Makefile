@@ -64,7 +64,7 @@ run: setup-servers setup-galera build ## Build FrameDB, start an agent in the ba
 	@internal/dev/run.sh
 
 .PHONY: stop
-stop: ## Stop the agent of `make run` and its servers, and delete their data
+stop: ## Stop the agent of `make run` and its servers, and keep their data
 	@internal/dev/stop.sh
 
 .PHONY: cluster
@@ -76,7 +76,8 @@ test: test-tools $(if $(WITH_SLOW),browser) ## Install the tools of the tests, a
 	@internal/dev/parts.sh python-agent $(if $(WITH_SLOW),test-go-both+python-newest,test-go-store+python-store)
 
 .PHONY: clean
-clean: ## Remove what was built
+clean: ## Remove what was built, and the agent of `make run` with its data
+	@internal/dev/stop.sh --delete
 	rm -rf bin
 
 include internal/dev/targets.mk

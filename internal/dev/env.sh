@@ -15,7 +15,7 @@ owns_data() { # whether this checkout's run.sh made the data directory
   [[ -O $data && $(cat "$data/run.checkout" 2>/dev/null) == "$checkout" ]]
 }
 
-claim_data() { # makes the data directory, and refuses one that has anything else, because stop.sh deletes it
+claim_data() { # makes the data directory, and refuses one that has anything else, because make clean deletes it
   owns_data && return
   mkdir -p -m 700 "$data"
   if [[ ! -O $data || -n $(ls -A "$data") ]]; then

@@ -42,6 +42,7 @@ The agent keeps running. Its web UI and REST API are at $(agent_url)/${s3_url:+,
     $(export_line "unix://$data/agent.sock")
     framedb status
     framedb object ls demo-disk
-    make stop    # stops the agent and its servers, and deletes their data
+    make stop     # stops the agent and its servers; the next make run has the buckets again
+    make clean    # also deletes their data
 EOF
 exit $status

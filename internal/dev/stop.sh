@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Ends the agent that this checkout's run.sh left up, with its Redis and database processes, and its data.
+# Ends the agent that this checkout's run.sh left up, with its Redis and database processes.
+# With --delete, it also deletes their data.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 . internal/dev/env.sh
@@ -18,7 +19,11 @@ fi
 
 if owns_data; then
   end_servers "$data"
-  rm -rf "$data"
+  if [[ ${1:-} == --delete ]]; then
+    rm -rf "$data"
+  else
+    echo "its data stays in $data for the next make run; make clean deletes it"
+  fi
 elif [[ -e $data ]]; then
   echo "$data stays, because nothing shows that this checkout's make run made it"
 fi

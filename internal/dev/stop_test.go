@@ -30,7 +30,7 @@ func TestStopLeavesAFolderThatRunDidNotMake(t *testing.T) {
 	c := withRunScripts(t)
 	c.write("photos/one", "a photo")
 
-	c.wantShell("photos", "internal/dev/stop.sh; cat photos/one", "a photo")
+	c.wantShell("photos", "internal/dev/stop.sh --delete; cat photos/one", "a photo")
 	c.wantShell("photos", "internal/dev/run.sh", "set FRAMEDB_RUN_DIR to a new directory")
 }
 
@@ -50,5 +50,11 @@ func TestStopEndsOnlyTheAgentOfItsCheckout(t *testing.T) {
 	output.Read(make([]byte, 1))
 
 	other.wantShell(dir, "internal/dev/stop.sh", "no agent of this checkout is up")
-	own.wantShell(dir, `internal/dev/stop.sh; [ -e "$FRAMEDB_RUN_DIR" ] || echo deleted`, "stopped\ndeleted")
+	own.wantShell(dir, "internal/dev/stop.sh", "stopped")
+}
+
+func TestStopKeepsTheDataUnlessAsked(t *testing.T) {
+	c := withRunScripts(t)
+	c.wantShell("run", `. internal/dev/env.sh; claim_data; echo weights >run/model; internal/dev/stop.sh; claim_data && cat run/model`, "weights")
+	c.wantShell("run", `internal/dev/stop.sh --delete; [ -e run ] || echo gone`, "gone")
 }
