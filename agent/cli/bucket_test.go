@@ -105,6 +105,39 @@ func TestBucketIsCreatedChangedAndRemoved(t *testing.T) {
 	fx.wantBuckets("corpus n1 creating", "far n2 1Ti creating", "first n1 removing")
 }
 
+func TestNewMemberInheritsTheSettingsOfItsSet(t *testing.T) {
+	fx := newBucketFixture(t)
+	plan := wire.BackupPlan{Schedule: "@daily", Target: "s3", Keep: 7}
+	for set, identity := range map[wire.FrameDBID]string{"plain": "0123456789abcdef", "own": "fedcba9876543210"} {
+		fx.Propose(state.CreateStorage{ID: set + "-n1", Password: "secret", Spec: wire.StorageSpec{
+			NodeTag: "site", Exclusive: true, Backup: &plan, External: &wire.ExternalStorage{Address: "db:1", User: "root", Database: string(set)},
+			Bodies: &wire.Bodies{Node: "n1", Set: set, Size: "5Gi", Identity: identity},
+		}})
+	}
+
+	fx.create("plain --each-node")
+	fx.create("own --each-node --size none")
+	fx.wantBuckets("own-n1 own n1 5Gi creating", "own-n2 own n2 creating", "plain-n1 plain n1 5Gi creating", "plain-n2 plain n2 5Gi creating")
+
+	got, err := fx.Client().PersistentInstance(t.Context(), "plain-n2")
+	if err != nil || got.Backup == nil || *got.Backup != plan {
+		t.Errorf("got the plan %+v and %v, want %+v", got.Backup, err, plan)
+	}
+	if e := got.External; e == nil || e.Address != "db:1" || e.Database == "plain" {
+		t.Errorf("got the database %+v, want its own one on db:1", e)
+	}
+}
+
+func TestBucketInAStoreKeepsItsOwnDatabase(t *testing.T) {
+	fx := newBucketFixture(t)
+	fx.Propose(state.CreateStorage{ID: "cloud", Password: "secret", Spec: wire.StorageSpec{
+		NodeTag: "site", Exclusive: true, Bodies: &wire.Bodies{Store: "ceph", Identity: "0123456789abcdef"},
+	}})
+
+	fx.run("bucket remove cloud --keep-data --wait 1ms", 4, "framedb backup create cloud")
+	fx.wantBuckets("cloud creating")
+}
+
 func TestBucketIsRemovedWithoutItsData(t *testing.T) {
 	fx := newBucketFixture(t)
 	fx.run("bucket create corpus --store ceph", 2, `store: node n1 has no store "ceph"`)
@@ -120,7 +153,7 @@ func TestBucketIsRemovedWithoutItsData(t *testing.T) {
 	// A bucket on TiDB cannot be adopted.
 	fx.create("own")
 	fx.Propose(state.ReportStorage{ID: "own", Status: wire.StorageStatus{Phase: wire.PhaseCreating, Engine: wire.EngineTiDB}})
-	fx.run("bucket remove own --keep-data --wait 1ms", 4, "back the bucket up")
+	fx.run("bucket remove own --keep-data --wait 1ms", 4, "framedb backup create own")
 	fx.run("bucket remove own --wait 1ms", 5)
 	fx.run("bucket remove own --keep-data --wait 1ms", 5)
 

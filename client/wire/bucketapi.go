@@ -30,7 +30,8 @@ type CreateBucket struct {
 	// Engine is that of Bodies. The members that a set gets later have the engine of the earlier ones.
 	Engine Engine `json:"engine,omitempty"`
 	// EachNode creates a set: the bucket NAME-NODE on each live node of the tag that is not draining.
-	// A repeated request adds the missing ones, and leaves the others unchanged.
+	// A repeated request adds the missing ones, and leaves the others unchanged. New members get the
+	// set's Size, External and Backup, unless the request has its own.
 	EachNode bool `json:"each_node,omitempty"`
 	// Copies is 3 for a bucket whose objects lie on three nodes of its tag. With Store, those have only the database.
 	Copies int `json:"copies,omitempty"`

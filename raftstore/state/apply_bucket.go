@@ -88,7 +88,7 @@ func checkKeepData(row *wire.PersistentInstance, isAdoptable bool) error {
 		return wire.InField("keep_data", wire.Errorf(wire.CodeInvalidArgument, "persistent instance %q is not a bucket: leave it out", row.ID))
 	case row.External == nil && !isAdoptable && row.Status.Phase != wire.PhaseRemoving:
 		return wire.InField("keep_data", wire.Errorf(wire.CodeConflict, "the names of bucket %q are in a database of FrameDB's own, "+
-			"which a removal deletes: back the bucket up, and remove it without this option", row.ID))
+			"which a removal deletes: run framedb backup create %[1]s --target TARGET, and remove it without this option", row.ID))
 	}
 	return nil
 }

@@ -36,6 +36,7 @@ func (s *Service) CreateBuckets(c *gin.Context, in wire.CreateBucket) (result wi
 	if in.EachNode {
 		var nodes []wire.NodeName
 		nodes, result.Skipped = s.usableNodes(v, placed.NodeTag)
+		inheritSettings(v, &placed)
 		s.inheritEngine(v, &placed)
 		if rows, missing, err = planSet(v, &placed, nodes); err != nil {
 			return result, err
@@ -149,6 +150,42 @@ func (s *Service) placeBucket(v *state.View, in wire.CreateBucket) (wire.CreateB
 		in.Node = name
 	}
 	return in, nil
+}
+
+// inheritSettings gives the new members of a set what the request leaves open: the backup plan of any
+// member, and the size and the external server if all members have the same.
+func inheritSettings(v *state.View, in *wire.CreateBucket) {
+	members := v.BucketsOf(in.Name)
+	if len(members) == 0 {
+		return
+	}
+
+	first, server := members[0], serverOf(members[0])
+	isSameSize, isSameServer := true, first.External != nil
+	for _, p := range members {
+		in.Backup = cmp.Or(in.Backup, p.Backup)
+		isSameSize = isSameSize && p.Bodies.Size == first.Bodies.Size
+		isSameServer = isSameServer && serverOf(p) == server
+	}
+
+	if isSameSize {
+		in.Size = cmp.Or(in.Size, first.Bodies.Size)
+	}
+	if isSameServer && in.External == nil && in.Engine == "" {
+		in.External = &server
+		if secret, found := v.Secret(first.ID); found {
+			in.Password = cmp.Or(in.Password, secret.Password)
+		}
+	}
+}
+
+// serverOf returns a member's external server without the database, which each member has to itself.
+func serverOf(p *wire.PersistentInstance) (server wire.ExternalStorage) {
+	if p.External != nil {
+		server = *p.External
+	}
+	server.Database = ""
+	return server
 }
 
 func storageOf(in *wire.CreateBucket) wire.CreateStorage {

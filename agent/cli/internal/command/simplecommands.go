@@ -47,7 +47,7 @@ func (a *App) addSimpleCommand(root *cobra.Command, e SimpleCommand) {
 		cmd.Flags().Duration("wait", DefaultWait, "how long to wait for each removal")
 	}
 	if e.CanKeepData {
-		cmd.Flags().Bool("keep-data", false, "leave its folder, its store and an external database as they are, for bucket adopt; also ends a removal that cannot reach them. A bucket in a store still loses a database that FrameDB manages")
+		cmd.Flags().Bool("keep-data", false, "leave its folder, its store and an external database as they are, for bucket adopt; also ends a removal that cannot reach them")
 	}
 	if e.Force != "" {
 		cmd.Flags().Bool("force", false, e.Force)
