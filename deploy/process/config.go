@@ -85,9 +85,9 @@ type Config struct {
 	// defaults are 6379 and 26379. A member keeps its ports until it is removed.
 	BasePort         int
 	BaseSentinelPort int
-	// TiDBServer and MariaDB are the executables for persistent instances. The default is
-	// tidb-server in PATH or from TiUP, or else mariadbd in PATH or where distributions
-	// install it. They are looked up by ApplyStorage, not by New.
+	// TiDBServer and MariaDB are the executables for persistent instances. A new one gets TiDB
+	// only if TiDBServer is set. By default, they are looked up in PATH, and where TiUP and
+	// distributions install them. ApplyStorage does that, not New.
 	TiDBServer string
 	MariaDB    string
 	// BaseStoragePort is the first port tried for a persistent instance. The default is 4000.

@@ -86,7 +86,7 @@ func (d *Driver) applyStorage(ctx context.Context, at place, spec wire.StorageSp
 
 func (a *storageApply) run(ctx context.Context, accepted redisacl.Passwords) error {
 	var err error
-	if a.db, err = a.cfg.database(a.s.file.Kind, a.spec.Parameters); err != nil {
+	if a.db, err = a.cfg.database(a.s.file.Kind); err != nil {
 		return err
 	}
 	if err := a.prepare(ctx); err != nil {

@@ -121,7 +121,7 @@ func TestStorageKeepsItsEngine(t *testing.T) {
 		{"one that is TiDB needs it", Config{TiDBServer: "/nowhere"}, tidbServer, ""},
 		{"what was asked for is used or missed", Config{TiDBServer: "/nowhere"}, "", ""},
 	} {
-		db, err := c.cfg.database(c.has, wire.StorageParameters{})
+		db, err := c.cfg.database(c.has)
 		switch {
 		case c.want == "" && !errors.Is(err, wire.ErrUnavailable):
 			t.Errorf("%s: %v, %v", c.name, db, err)
@@ -138,11 +138,21 @@ func TestNewStorageTakesTiDBOnlyOnRequest(t *testing.T) {
 	}
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 
-	for parameters, want := range map[string]kind{"": mariadbServer, `{"max_connections": 9}`: mariadbServer, `{"log": {"level": "warn"}}`: tidbServer} {
-		db, err := new(Config).database("", wire.StorageParameters{TiDB: []byte(parameters)})
-		if err != nil || db.kind() != want {
-			t.Errorf("parameters %q: got %v and %v, want %s", parameters, db, err, want)
-		}
+	db, err := new(Config).database("")
+	if err != nil || db.kind() != mariadbServer {
+		t.Errorf("got %v and %v, want MariaDB", db, err)
+	}
+
+	former := mariadbPaths
+	t.Cleanup(func() { mariadbPaths = former })
+	clear(mariadbPaths[:])
+	t.Setenv("PATH", dir)
+
+	if db, err := new(Config).database(""); !errors.Is(err, wire.ErrUnavailable) {
+		t.Errorf("without MariaDB: got %v and %v, want ErrUnavailable", db, err)
+	}
+	if db, err := new(Config).database(tidbServer); err != nil || db.kind() != tidbServer {
+		t.Errorf("an existing instance: got %v and %v, want TiDB", db, err)
 	}
 }
 

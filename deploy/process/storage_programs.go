@@ -1,12 +1,10 @@
 package process
 
 import (
-	"encoding/json"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -15,46 +13,15 @@ import (
 )
 
 // database returns the kind of server that wrote a persistent instance's data. A new instance
-// gets MariaDB, because TiDB's embedded store never frees space, unless TiDB is asked for or is
-// the only one installed.
+// gets MariaDB unless TiDBServer is set, because TiDB's embedded store loses commits at a power
+// cut, and never frees space.
 //
 // Errors: ErrUnavailable (a program is missing) with the key to set.
-func (c *Config) database(existing kind, parameters wire.StorageParameters) (database, error) {
-	switch existing {
-	case tidbServer:
+func (c *Config) database(existing kind) (database, error) {
+	if existing == tidbServer || (existing == "" && c.TiDBServer != "") {
 		return c.tidb()
-	case mariadbServer:
-		return c.mariadb()
 	}
-
-	embedded, missing := c.tidb()
-	if c.TiDBServer != "" || (missing == nil && asksForTiDB(parameters)) {
-		return embedded, missing
-	}
-
-	db, err := c.mariadb()
-	if err != nil && c.MariaDB == "" {
-		if missing == nil {
-			return embedded, nil
-		}
-		return nil, wire.InField("mariadbd", wire.Errorf(wire.CodeUnavailable,
-			"there is neither tidb-server nor mariadbd in PATH: install MariaDB (apt-get install mariadb-server-core), or create the instance on an external server"))
-	}
-	return db, err
-}
-
-// asksForTiDB reports whether the parameters have a setting of tidb-server. Its names have no
-// underscore, unlike nearly all of MariaDB's variables.
-func asksForTiDB(parameters wire.StorageParameters) bool {
-	var settings map[string]json.RawMessage
-	_ = json.Unmarshal(parameters.TiDB, &settings) // the chosen server reports what is wrong
-
-	for name := range settings {
-		if !strings.Contains(name, "_") {
-			return true
-		}
-	}
-	return false
+	return c.mariadb()
 }
 
 func (c *Config) tidb() (database, error) {
@@ -95,9 +62,9 @@ func tiupServerPath() (newest string) {
 var mariadbPaths = [...]string{"/usr/sbin/mariadbd", "/usr/libexec/mariadbd", "/usr/local/sbin/mariadbd"}
 
 // CheckDatabase returns ErrUnavailable, with the remedy, if the driver finds no program for a new
-// persistent instance.
-func (d *Driver) CheckDatabase(parameters wire.StorageParameters) error {
-	_, err := d.cfg.database("", parameters)
+// persistent instance. The parameters have no say in that.
+func (d *Driver) CheckDatabase(wire.StorageParameters) error {
+	_, err := d.cfg.database("")
 	return err
 }
 

@@ -130,8 +130,7 @@ type Config struct {
 	RedisPort    int `koanf:"redis_port"`
 	SentinelPort int `koanf:"sentinel_port"`
 	// TiDBServer and MariaDB are the database programs of the process driver. They are looked
-	// up when a persistent instance is created. Default: mariadbd in PATH, or else
-	// tidb-server.
+	// up when a persistent instance is created. It gets TiDB only if TiDBServer is set.
 	TiDBServer string `koanf:"tidb_server"`
 	MariaDB    string `koanf:"mariadbd"`
 	// StoragePort is where the search for a persistent instance's free port starts.
