@@ -88,6 +88,8 @@ func (r *Recording) MP4(ctx context.Context, period wire.Period, opts RecordingO
 	if err := opts.checkTurned(clip); err != nil {
 		return nil, err
 	}
+
+	clip.incomplete = clip.Covers.CheckWhole(period)
 	return clip, nil
 }
 
@@ -183,14 +185,18 @@ type Clip struct {
 	Covers     wire.Coverage
 	body       io.ReadCloser
 	errorOfCut func() error
+	incomplete error // replaces io.EOF
 }
 
 // Read returns an ErrUnavailable if the agent stops before the end, or an ErrConflict if the rest of the
-// period does not fit into the same video.
+// period does not fit into the same video. At the end, it returns the error of [wire.Coverage.CheckWhole].
 func (c *Clip) Read(p []byte) (int, error) {
 	n, err := c.body.Read(p)
-	if err == io.ErrUnexpectedEOF {
+	switch {
+	case err == io.ErrUnexpectedEOF:
 		err = c.errorOfCut()
+	case err == io.EOF && c.incomplete != nil:
+		err = c.incomplete
 	}
 	return n, err
 }

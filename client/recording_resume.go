@@ -21,6 +21,8 @@ type resumable struct {
 	clip   *Clip
 	reopen func(from time.Time) (*Clip, error)
 	cancel context.CancelFunc
+	// incomplete follows the last item, unless it is nil.
+	incomplete error
 }
 
 // openResumable sends the request that requestFor makes for a period.
@@ -39,7 +41,7 @@ func (r *Recording) openResumable(ctx context.Context, period wire.Period, noWai
 		}
 		return r.open(ctx, requestFor(rest), RecordingOptions{NoWait: true})
 	}
-	return &resumable{clip: first, reopen: reopen, cancel: cancel}, nil
+	return &resumable{clip: first, reopen: reopen, cancel: cancel, incomplete: first.Covers.CheckWhole(period)}, nil
 }
 
 // close ends the current request, and prevents another one.
@@ -75,8 +77,10 @@ func readAll[T any](s *resumable, decode func(*bufio.Reader) (T, time.Time, erro
 		for {
 			item, at, err := decode(body)
 			switch {
-			case err == io.EOF:
+			case err == io.EOF && s.incomplete == nil:
 				return
+			case err == io.EOF:
+				err = s.incomplete
 			case err == nil:
 				if place.advance(at) && !yield(item, nil) {
 					return

@@ -33,14 +33,9 @@ func (c *Client) RecordingMP4(ctx context.Context, source wire.SourceID, period 
 		return err
 	}
 	defer clip.Close()
-	if _, err := io.Copy(w, clip); err != nil {
-		return err
-	}
 
-	if covers := clip.Covers; len(covers.Unreachable) > 0 && (len(covers.Gaps) > 0 || period.To.IsZero()) {
-		return wire.Errorf(wire.CodeUnavailable, "the video may be incomplete, because %v did not answer: ask again later", covers.Unreachable)
-	}
-	return nil
+	_, err = io.Copy(w, clip)
+	return err
 }
 
 func recordingRequest(source wire.SourceID, period wire.Period) request {

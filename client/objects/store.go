@@ -193,10 +193,10 @@ func (s *Store) Stat(ctx context.Context, key Key) (Info, error) {
 	return b.Stat(ctx, key)
 }
 
-// Exists reports whether there is an object under the key.
+// Exists reports whether there is an object under the key. A missing instance is an ErrNotFound.
 func (s *Store) Exists(ctx context.Context, key Key) (bool, error) {
 	_, err := s.Stat(ctx, key)
-	if wire.CodeOf(err) == wire.CodeNotFound {
+	if wire.CodeOf(err) == wire.CodeNotFound && isMissingKey(err) {
 		return false, nil
 	}
 	return err == nil, err

@@ -67,6 +67,17 @@ type Recording struct {
 	Segments []RecordedSegment `json:"segments,omitempty"`
 }
 
+// CheckWhole returns an ErrUnavailable if an instance that did not answer may hold a part of the
+// period that was asked for: a gap, or what lies beyond an open end.
+func (c *Coverage) CheckWhole(asked Period) error {
+	isOpen := asked.From.IsZero() || asked.To.IsZero()
+	if len(c.Unreachable) == 0 || (len(c.Gaps) == 0 && !isOpen) {
+		return nil
+	}
+	return Errorf(CodeUnavailable, "%s did not answer, and may hold a part of this period: "+
+		"ask again later, or give a start and an end within one range of framedb recording list", c.Unreachable[0])
+}
+
 // RecordedRange is a sequence of segments without a gap, of one kind and in one instance.
 type RecordedRange struct {
 	Period

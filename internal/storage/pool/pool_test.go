@@ -3,7 +3,6 @@ package pool
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"os"
 	"path/filepath"
@@ -37,7 +36,7 @@ func (f *fixedLocator) Locate(_ context.Context, id wire.FrameDBID) (Place, erro
 	defer f.mu.Unlock()
 	p, found := f.places[id]
 	if !found {
-		return p, wire.Errorf(wire.CodeNotFound, "instance %q is unknown", id)
+		return p, wire.InField("framedb_id", wire.Errorf(wire.CodeNotFound, "instance %q is unknown", id))
 	}
 	return p, nil
 }
@@ -273,8 +272,8 @@ func TestPoolSharesOneOpenAttempt(t *testing.T) {
 	if _, err := p.Store("disk").Exists(ctx, "k"); !errors.Is(err, context.Canceled) {
 		t.Errorf("canceled: %v", err)
 	}
-	if _, err := p.Store("nobody").Exists(t.Context(), "k"); err == nil && fmt.Sprint(err) == "" {
-		t.Error(err)
+	if _, err := p.Store("nobody").Exists(t.Context(), "k"); !errors.Is(err, wire.ErrNotFound) {
+		t.Errorf("a missing instance: got %v, want ErrNotFound", err)
 	}
 }
 

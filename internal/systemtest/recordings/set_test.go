@@ -43,8 +43,15 @@ func TestSetFollowsItsCameraAndOutlastsANode(t *testing.T) {
 		return nil
 	})
 	from := " --from " + began.Format(time.RFC3339)
-	reader.AwaitOutput("recording get gate "+filepath.Join(t.TempDir(), "clip.mp4")+from, 0, "archive-n3 did not answer", "wrote")
-	reader.AwaitOutput("recording get gate "+filepath.Join(t.TempDir(), "still.jpg")+from+" --to now", 0, "archive-n3 did not answer", "wrote")
+	reader.AwaitOutput("recording get gate "+filepath.Join(t.TempDir(), "clip.mp4")+from, 5, "archive-n3 did not answer")
+	reader.AwaitOutput("recording get gate "+filepath.Join(t.TempDir(), "still.jpg")+from+" --to now", 5, "archive-n3 did not answer")
+
+	found, err := reader.Client().Recording(t.Context(), "gate", wire.Period{From: began}, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	kept := fmt.Sprintf(" --from %s --to %s", found.Ranges[0].From.Format(time.RFC3339Nano), found.Ranges[0].To.Format(time.RFC3339Nano))
+	reader.AwaitOutput("recording get gate "+filepath.Join(t.TempDir(), "clip.mp4")+kept, 0, "wrote")
 
 	// The dead member can go, and the last one cannot.
 	reader.AwaitOutput("node remove n3 --yes", 4, "has the data of bucket archive-n3", "first run framedb bucket remove archive-n3")

@@ -1,6 +1,7 @@
 package cameras
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -90,7 +91,8 @@ func (fl *periodFlags) findWhole(ctx context.Context, s *command.Session, source
 	}
 	p, found, err := fl.find(ctx, s, source, segments)
 	if err == nil {
-		err = recording.CheckPictures(&found)
+		covers := wire.Coverage{Gaps: found.Gaps, Unreachable: found.Unreachable}
+		err = cmp.Or(recording.CheckPictures(&found), covers.CheckWhole(p))
 	}
 	for _, gap := range found.Gaps {
 		switch {

@@ -8,7 +8,6 @@ import (
 	"io"
 	"iter"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -66,12 +65,6 @@ func getClip(ctx context.Context, s *command.Session, source, file string, o per
 	}
 	defer clip.Close()
 
-	// An instance may have failed since the listing.
-	if now := clip.Covers.Unreachable; len(now) > 0 && !slices.Equal(now, found.Unreachable) {
-		found.Unreachable = now
-		noteUnreachable(s, now)
-	}
-
 	covers := cmp.Or(clip.Covers.Period, wire.Period{From: found.Ranges[0].From, To: found.Ranges[len(found.Ranges)-1].To})
 	if early := (wire.Period{From: covers.From, To: p.From}); p.From.Sub(covers.From) >= 100*time.Millisecond {
 		s.Note("the video begins at the keyframe of %s, %s before --from", command.LocalTime(covers.From), lengthOf(early))
@@ -107,7 +100,6 @@ func getStill(ctx context.Context, s *command.Session, source, file string, o pe
 		return err
 	}
 	defer frames.Close()
-	noteUnreachable(s, frames.Covers.Unreachable)
 
 	next, stop := iter.Pull2(frames.All())
 	defer stop()
@@ -115,6 +107,14 @@ func getStill(ctx context.Context, s *command.Session, source, file string, o pe
 	if err != nil || !found {
 		return cmp.Or(err, errors.New("the agent has sent no picture"))
 	}
+
+	// An instance that did not answer may have an earlier picture.
+	if gaps := frames.Covers.Gaps; len(gaps) > 0 && gaps[0].From.Before(f.Time) {
+		if err := frames.Covers.CheckWhole(p); err != nil {
+			return err
+		}
+	}
+
 	if err := s.CopyToFile(ctx, file, bytes.NewReader(f.Sizes[0].Data)); err != nil {
 		return err
 	}

@@ -80,9 +80,6 @@ func printResults(s *command.Session, results *client.RecordedResults) error {
 		s.Note("and %s: give a shorter period to see them", command.Plural(covers.MoreGaps, "more gap"))
 	}
 	notePending(s, covers.Pending)
-	if len(covers.Unreachable) > 0 {
-		s.Note("warning: %s did not answer, and may hold more results", command.Join(covers.Unreachable))
-	}
 
 	if covers.To.After(covers.From) {
 		s.Note("%s from %s to %s", command.Plural(count, "result"), command.LocalTime(covers.From), command.LocalTime(covers.To))
