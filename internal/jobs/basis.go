@@ -43,12 +43,21 @@ func (b basis) write(user map[string]string, t *schedule.Task) {
 	user[b.sum] = t.Sum.String()
 	if t.Content != (objects.Sum{}) {
 		user[b.bytes] = fileRecord{t.Content, t.Size, t.Changed}.String()
-	} else if target := targetOf(t.Changed); target != "" {
-		user[b.targetKey()] = target
+	} else if t.InDirectory {
+		user[b.changedKey()] = strconv.FormatInt(t.Changed, 10)
 	}
 }
 
-// targetKey names the metadata for the target of a symlink, in a result that has no fileRecord.
+// changedKey names the metadata for the ctime, in a result that has no fileRecord.
+func (b basis) changedKey() string { return b.sum + "-ctime" }
+
+// hasOtherCtime is false for a result of an earlier version, which has recorded none.
+func (b basis) hasOtherCtime(result, object *bodies.Entry) bool {
+	recorded := result.User[b.changedKey()]
+	return recorded != "" && recorded != strconv.FormatInt(object.Changed, 10)
+}
+
+// targetKey names the metadata in which earlier versions recorded only the target of a symlink.
 func (b basis) targetKey() string { return b.sum + "-target" }
 
 func targetOf(changed int64) string {
@@ -97,7 +106,7 @@ func (b basis) match(result, object *bodies.Entry) (matches, isOpen bool) {
 		isKnown := object.Content != objects.Sum{}
 		return isKnown && result.User[b.sum] == object.Content.String(), !isKnown
 	case !hasRecord:
-		return hasSum && !b.hasOtherTarget(result, object), false
+		return hasSum && !b.hasOtherCtime(result, object) && !b.hasOtherTarget(result, object), false
 	case hasSum && r.changed == object.Changed:
 		return true, false
 	case r.size != object.Size:

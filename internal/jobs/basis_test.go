@@ -21,6 +21,7 @@ func TestJobComparesTheBytesOfLinkedFiles(t *testing.T) {
 	runCases(t, map[string]func(*fixture){
 		"keeps the results of touched files":           touchedFilesAreReused,
 		"makes no call for a changed ctime":            ctimeAloneCostsNoCall,
+		"calls again for a ctime without a checksum":   ctimeDecidesWithoutChecksum,
 		"replaces the results of swapped files":        swappedFilesAreProcessed,
 		"gives a reader no result of a swapped file":   readerComparesSwappedFiles,
 		"drops a result whose file is swapped in work": swapDuringCallDropsResult,
@@ -106,6 +107,19 @@ func swappedFilesAreProcessed(fx *fixture) {
 		fx.connect("corpus/upper", docs).finish(2, 0, "docs/a", "docs/b")
 		fx.wantResults("corpus/upper", want)
 	}
+}
+
+func ctimeDecidesWithoutChecksum(fx *fixture) {
+	origin := fx.linkTwins(strings.Repeat("a", 1<<20+1), strings.Repeat("b", 1<<20+1))
+	hello := jobwire.Hello{Folder: "docs/", JobSelection: wire.JobSelection{Include: []string{"a"}}}
+
+	w := fx.connect("corpus/upper", hello)
+	w.Answer(w.await(jobwire.OpItem).ID, "done") // a call without a start takes no time
+	w.finish(1, 0)
+	fx.connect("corpus/upper", hello).finish(1, 0)
+
+	origin.Swap("a", "b")
+	fx.connect("corpus/upper", hello).finish(1, 0, "docs/a")
 }
 
 func readerComparesSwappedFiles(fx *fixture) {

@@ -54,7 +54,6 @@ func retargetedFileWithoutChecksum(fx *fixture) {
 	w.Answer(w.await(jobwire.OpItem).ID, "done") // a call without a start takes no time
 	w.finish(1, 0)
 
-	origin.ChangeCtime("a/f", func(path string) error { return os.Chmod(path, 0o664) })
 	fx.connect("corpus/upper", hello).finish(1, 0)
 
 	origin.Remove("link")
