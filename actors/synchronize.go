@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/framedb/framedb/actors/round"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/raftstore/state"
@@ -201,13 +202,18 @@ func (a *Actors) rounds(ctx context.Context, name wire.ClusterName) error {
 // problems that could not be stored.
 func (a *Actors) Degraded() []string {
 	wrong := []string{}
-	add := func(name string, item state.Item, phase wire.Phase, reported string, unreported error) {
+	add := func(name string, item state.Item, phase wire.Phase, reported string, rec *round.Record) {
 		reasons := a.crashes.reasons(item)
 		if len(reasons) == 0 && phase == wire.PhaseDegraded {
 			reasons = []string{reported}
 		}
-		if unreported != nil {
-			reasons = append(reasons, fmt.Sprintf("its state cannot be stored, so the status may be stale: %v", unreported))
+		if rec != nil && phase == wire.PhaseRemoving && rec.IsRemovalStuck() {
+			reasons = append(reasons, "its removal stands still: "+reported)
+		}
+		if rec != nil {
+			if unreported := rec.Untold(); unreported != nil {
+				reasons = append(reasons, fmt.Sprintf("its state cannot be stored, so the status may be stale: %v", unreported))
+			}
 		}
 		for _, reason := range reasons {
 			wrong = append(wrong, name+": "+reason)
@@ -215,18 +221,18 @@ func (a *Actors) Degraded() []string {
 	}
 	view := a.cfg.Store.View()
 	for _, row := range view.ClustersOwnedBy(a.cfg.Node) {
-		var unreported error
+		var rounds *round.Record
 		if rec, ok := a.records.get(row.Name); ok {
-			unreported = rec.Untold()
+			rounds = rec.Record
 		}
-		add(fmt.Sprintf("cluster %s", row.Name), state.Item{Cluster: row.Name}, row.Status.Phase, row.Status.Reason, unreported)
+		add(fmt.Sprintf("cluster %s", row.Name), state.Item{Cluster: row.Name}, row.Status.Phase, row.Status.Reason, rounds)
 	}
 	for _, row := range view.StorageOwnedBy(a.cfg.Node) {
-		var unreported error
+		var rounds *round.Record
 		if rec, ok := a.records.getStorage(row.ID); ok {
-			unreported = rec.Untold()
+			rounds = rec.Record
 		}
-		add(fmt.Sprintf("persistent instance %s", row.ID), state.Item{Storage: row.ID}, row.Status.Phase, row.Status.Reason, unreported)
+		add(fmt.Sprintf("persistent instance %s", row.ID), state.Item{Storage: row.ID}, row.Status.Phase, row.Status.Reason, rounds)
 	}
 	slices.Sort(wrong)
 	return wrong

@@ -182,6 +182,7 @@ func (w *worker) act(ctx context.Context, in *Input, plan *Plan) (purged bool) {
 			plan.Report.Blame(a, err)
 		}
 		if _, purge := a.(Purge); purge {
+			w.cfg.Record.NoteRemoval(err == nil)
 			return err == nil
 		}
 	}

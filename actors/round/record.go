@@ -3,6 +3,7 @@ package round
 import (
 	"context"
 	"sync"
+	"time"
 )
 
 // Record holds the state that survives an actor's restart. It is safe for concurrent use.
@@ -14,6 +15,8 @@ type Record struct {
 	woken     bool         // guarded by mu: a poke is pending
 	waiting   []chan error // guarded by mu: callers that wait for the next round
 	reportErr error        // guarded by mu: why the last report is not in the store
+	// stalled is when the item's removal began to fail without progress, or zero. Guarded by mu.
+	stalled time.Time
 }
 
 // Turn is the lock that allows one job per item. It outlives the record, so that an item
@@ -103,4 +106,27 @@ func (r *Record) Untold() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.reportErr
+}
+
+// stuckAfter is how long a removal may make no progress before it is a problem.
+const stuckAfter = 5 * time.Minute
+
+// NoteRemoval records whether an attempt to remove the item has made progress.
+func (r *Record) NoteRemoval(hasAdvanced bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	if hasAdvanced {
+		r.stalled = time.Time{}
+	} else if r.stalled.IsZero() {
+		r.stalled = time.Now()
+	}
+}
+
+// IsRemovalStuck reports whether the attempts have made no progress for minutes.
+func (r *Record) IsRemovalStuck() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	return !r.stalled.IsZero() && time.Since(r.stalled) >= stuckAfter
 }

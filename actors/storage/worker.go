@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/actors/round"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/internal/storage/startfault"
 	"github.com/framedb/framedb/raftstore/state"
@@ -193,6 +194,7 @@ func (w *worker) act(ctx context.Context, in *Input, secret state.Secret, plan *
 			plan.recordFailure(*in, a, err)
 		}
 		if _, purge := a.(Purge); purge {
+			w.cfg.Record.NoteRemoval(err == nil || buckets.IsUnfinished(err))
 			return err == nil
 		}
 	}

@@ -20,6 +20,12 @@ const (
 // errUnfinished ends a round of a removal that makes progress.
 var errUnfinished = wire.Errorf(wire.CodeUnavailable, "its bodies are being deleted from the store")
 
+// IsUnfinished reports whether an error of RemoveBucket only says that more is left to delete.
+func IsUnfinished(err error) bool {
+	e, _ := errors.AsType[*wire.Error](err)
+	return e == errUnfinished
+}
+
 // Database returns the login of a bucket's database once that runs.
 //
 // Errors: ErrNotFound if nothing is left of a server of FrameDB's own.
