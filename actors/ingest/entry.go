@@ -24,7 +24,9 @@ type entry struct {
 	arrived time.Time
 	// unique is true if the frame has neither a key nor an ID of its producer. Nobody can send it
 	// again, so Redis need not remember its token.
-	unique  bool
+	unique bool
+	// keyed is true if the producer has given the key, by which a persistent instance recognizes a retry.
+	keyed   bool
 	noSpool bool // see ingest.Level.NoSpool
 	// masterOnly is true if the frame waits for no replica.
 	masterOnly bool
@@ -49,7 +51,7 @@ func (e *entry) laneFrame(t *Target) frames.LaneFrame {
 		Seq: e.seq, Frame: e.Key.String(), Token: e.Token, Pairs: e.pairs, TTL: e.TTL, Announce: t.Groups,
 		Time: e.Time, Format: e.Format, Meta: e.Meta,
 	}
-	if e.unique {
+	if e.unique || (e.keyed && t.Storage) {
 		f.Token = framewrite.NoToken()
 	}
 	if f.Time.IsZero() && t.Groups {

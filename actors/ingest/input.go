@@ -45,6 +45,7 @@ type Fetcher struct {
 	mu     sync.Mutex
 	status FetchStatus // guarded by mu
 	noRoom error       // guarded by mu: why some files wait, although the input can be read
+	stuck  error       // guarded by mu: likewise
 }
 
 // FetchStatus reports the failures of a Fetcher.
@@ -62,7 +63,7 @@ func (f *Fetcher) Status() FetchStatus {
 	defer f.mu.Unlock()
 
 	status := f.status
-	status.Trouble = cmp.Or(status.Trouble, f.noRoom)
+	status.Trouble = cmp.Or(status.Trouble, f.noRoom, f.stuck)
 	return status
 }
 

@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"mime"
 	"path"
-	"strings"
 	"time"
 
 	"github.com/framedb/framedb/actors/ingest/watch"
@@ -103,7 +102,7 @@ func (d *dirFetcher) putOnce(ctx context.Context, file *dataFile) error {
 
 	key := objects.Key(file.Name)
 	for at := file.At; ; at = at.Add(time.Nanosecond) {
-		if err := d.checkKey(key); err != nil {
+		if err := d.checkKey(ctx, key); err != nil {
 			return err
 		}
 
@@ -123,21 +122,6 @@ func (d *dirFetcher) putOnce(ctx context.Context, file *dataFile) error {
 		}
 		key = objects.Key(withTimestamp(file.Name, at))
 	}
-}
-
-// checkKey refuses an invalid key, and one in a folder that FrameDB itself fills.
-func (d *dirFetcher) checkKey(key objects.Key) error {
-	folders := []string{"results/", "recordings/"}
-	if d.LinkFolders != nil {
-		folders = append(folders, d.LinkFolders()...)
-	}
-
-	for _, folder := range folders {
-		if strings.HasPrefix(string(key), folder) {
-			return invalidField("key", "FrameDB keeps results, recordings or a link in the folder %q: put the file into another folder", folder)
-		}
-	}
-	return key.Validate()
 }
 
 func (d *dirFetcher) put(ctx context.Context, key objects.Key, file *dataFile, ttl time.Duration) error {

@@ -73,6 +73,13 @@ func (w *dataFixture) add(name, content string) {
 	}
 }
 
+func (w *dataFixture) put(key objects.Key, content string) {
+	w.t.Helper()
+	if _, err := w.Store.Put(w.t.Context(), key, strings.NewReader(content), objects.PutOptions{}); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
 func (w *dataFixture) files() (names []string) {
 	filepath.WalkDir(w.path, func(path string, e fs.DirEntry, err error) error {
 		if err == nil && !e.IsDir() {
@@ -257,14 +264,21 @@ func testDataKeepsReplacedFile(w *dataFixture) {
 func testDataRefusesNames(w *dataFixture) {
 	long := strings.Repeat("d", 200) + "/" + strings.Repeat("f", 100)
 	var want []string
-	for _, name := range []string{long, "line\nbreak", "linked/a", "recordings/a", "results/a", "space "} {
+	stored := map[string]string{"results/embed.json": `{"format":"framedb-job-1"}`}
+	w.put("results/embed.json", stored["results/embed.json"])
+
+	segment := "recordings/gate/2026-12-25/10/00-07.120.ts"
+	for _, name := range []string{long, "line\nbreak", "linked/a", segment, "results/embed/a", "results/embed.failed/a", "results/embed.json", "space "} {
 		w.add(name, "x")
 		want = append(want, "bad/"+name)
 	}
-	w.add("results.txt", "x")
+	for _, name := range []string{"results.txt", "recordings/gate/talk.wav", "results/a", "results/run.json", "results/run/loss.csv"} {
+		w.add(name, "{}")
+		stored[name] = "{}"
+	}
 
 	w.fetchUntil(want...)
-	w.wantObjects(map[string]string{"results.txt": "x"})
+	w.wantObjects(stored)
 	if got := w.Status().Refused; got != int64(len(want)) {
 		w.t.Errorf("got %d refusals, want %d", got, len(want))
 	}

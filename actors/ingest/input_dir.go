@@ -43,6 +43,7 @@ type dirFetcher struct {
 	now func() time.Time
 	// leftovers holds the files that remain although some or all of their frames are stored.
 	leftovers map[string]leftoverFile
+	failures  map[string]fileFailure
 	removed   int       // files that the current fetch moved or deleted
 	counted   time.Time // when the skipped files were last counted
 	full      fullTarget
@@ -61,7 +62,7 @@ type leftoverFile struct {
 }
 
 func newDirFetcher(f *Fetcher, log *slog.Logger) *dirFetcher {
-	d := &dirFetcher{Fetcher: f, log: log, leftovers: map[string]leftoverFile{}, now: f.clock()}
+	d := &dirFetcher{Fetcher: f, log: log, leftovers: map[string]leftoverFile{}, failures: map[string]fileFailure{}, now: f.clock()}
 	d.dir = watch.Open(watch.Config{
 		Path: f.Input.Path, Pattern: f.Input.Glob, Subfolders: f.Input.Subfolders, Except: []string{d.doneDir(), d.badDir()},
 		AwaitQuiet: f.Input.Target != "", Now: d.now, NoLeases: f.noLeases,
@@ -197,6 +198,7 @@ func (d *dirFetcher) finish(f watch.File, bad error, stored filePrefix) {
 
 func (d *dirFetcher) forget(name string) {
 	delete(d.leftovers, name)
+	delete(d.failures, name)
 	d.dir.Gone(name)
 	d.removed++
 }
@@ -206,6 +208,7 @@ func (d *dirFetcher) scheduleRetry(f watch.File, left leftoverFile, cause error)
 	if old, known := d.leftovers[f.Name]; !known || old.stored != left.stored {
 		d.log.Warn("cannot read, move or delete a file; retrying", "file", f.Name, "err", cause)
 	}
+	d.noteFailure(f.Name, cause)
 	left.File = f
 	d.leftovers[f.Name] = left
 	d.dir.Later(f.Name, fileRetryInterval, "it cannot be read, moved or deleted")
@@ -230,14 +233,16 @@ func (d *dirFetcher) doneDir() string {
 	return d.Input.Done
 }
 
-// count updates the skipped files in the status.
+// count updates the skipped and the stuck files in the status.
 func (d *dirFetcher) count() {
 	if d.now().Sub(d.counted) < skippedPause {
 		return
 	}
 	d.counted = d.now()
 	skipped := d.dir.Skipped()
+	stuck := d.stuckFile(skipped)
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.status.Skipped = skipped
+	d.status.Skipped, d.stuck = skipped, stuck
 }

@@ -240,3 +240,29 @@ func TestDirInputKeepsReplacedFile(t *testing.T) {
 		}
 	}
 }
+
+func TestDirInputReportsAFileThatStaysStuck(t *testing.T) {
+	t.Parallel()
+	w := newDirFixture(t, Input{After: AfterMove, Glob: "*.png"}, nil)
+	w.write("done", nil, 0) // nothing can be moved there
+	w.write("a.png", picture(), 0)
+
+	troubleAfter := func(pause time.Duration) error {
+		w.add(pause)
+		w.fetchAndExpect(1)
+		return w.Status().Trouble
+	}
+	if got := errors.Join(troubleAfter(0), troubleAfter(4*time.Minute)); got != nil {
+		t.Errorf("got %v, want no trouble yet", got)
+	}
+	if got := troubleAfter(time.Minute); !strings.Contains(fmt.Sprint(got), `"a.png"`) {
+		t.Errorf("got the trouble %v, want the file's name", got)
+	}
+
+	if err := os.Remove(filepath.Join(w.path, "done")); err != nil {
+		t.Fatal(err)
+	}
+	if got := troubleAfter(fileRetryInterval); got != nil {
+		t.Errorf("got %v, want no trouble once the file has moved", got)
+	}
+}

@@ -43,9 +43,14 @@ func (s *Storage) StoreAbsent(ctx context.Context, batch frames.Lane) ([]frames.
 
 func (s *Storage) storeFrames(ctx context.Context, batch frames.Lane, overwrite bool) ([]frames.Stored, error) {
 	stored := make([]frames.Stored, len(batch.Frames))
+	named, err := s.withFirstNames(ctx, batch.Frames)
+	if err != nil {
+		return stored, err
+	}
+
 	for done := 0; done < len(stored); {
-		rows, n := leadingFrames(batch.Frames[done:])
-		group := batch.Frames[done:][:max(n, 1)]
+		rows, n := leadingFrames(named[done:])
+		group := named[done:][:max(n, 1)]
 
 		isInserted, err := s.insertAll(ctx, rows)
 		switch {

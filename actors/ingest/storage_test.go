@@ -101,7 +101,7 @@ func TestFramesGoToStorage(t *testing.T) {
 	fx.nothingDropped()
 }
 
-func TestStorageRecognizesARetryAfterARestartOnlyByItsKey(t *testing.T) {
+func TestStorageRecognizesARetryAfterARestart(t *testing.T) {
 	tiertest.Slow(t)
 	t.Parallel()
 	_, store := startStore(t)
@@ -118,7 +118,10 @@ func TestStorageRecognizesARetryAfterARestartOnlyByItsKey(t *testing.T) {
 	if !second[0].Duplicate || second[0].Frame != first[0].Frame {
 		t.Errorf("with a key: got %+v, want a duplicate of %s", second[0], first[0].Frame)
 	}
-	if second[1].Duplicate || second[1].Frame == first[1].Frame {
-		t.Errorf("with an ID: got %+v, want a second object, as guarantees.md says", second[1])
+	if !second[1].Duplicate || second[1].Frame != first[1].Frame {
+		t.Errorf("with an ID: got %+v, want a duplicate of %s", second[1], first[1].Frame)
+	}
+	if page, err := store.List(t.Context(), objects.ListOptions{}); err != nil || len(page.Objects) != 2*len(withKey.Sizes) {
+		t.Errorf("got %+v and %v, want the objects of two frames", page.Objects, err)
 	}
 }

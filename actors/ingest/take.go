@@ -215,6 +215,7 @@ func (c *call) entries(i int) ([]*entry, error) {
 		}
 		w.Key, w.Token = named.Key, token
 		out[t] = &entry{Write: w, call: c, frame: i, level: c.level, masterOnly: c.masterOnly, arrived: arrived, unique: f.Key == (wire.FrameKey{}) && f.ID == "", noSpool: c.opts.Level.NoSpool}
+		out[t].keyed = f.Key != (wire.FrameKey{})
 		if out[t].complete(); c.route.Targets[t].Storage {
 			if err := checkObjects(out[t].pairs); err != nil {
 				return nil, err

@@ -34,6 +34,9 @@ type Skipped struct {
 	First  string // the first of their names in sort order
 }
 
+// UnreadableFolder is the Reason for a folder whose files cannot be listed.
+const UnreadableFolder = "it is a folder that cannot be read"
+
 // beingWritten is the default reason for a postponed file.
 const beingWritten = "somebody is writing it, or it changed too recently"
 

@@ -313,7 +313,7 @@ func (d *Dir) folder(name string, now time.Time) {
 		d.skipped[name] = "it is a folder with the name of a partial upload"
 	default:
 		if err := d.walk(name, now); err != nil {
-			d.skipped[name] = "it is a folder that cannot be read"
+			d.skipped[name] = UnreadableFolder
 		}
 	}
 }
