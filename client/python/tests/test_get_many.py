@@ -106,6 +106,19 @@ def test_data_set_has_a_folder_by_its_indices(folder: Folder, singles: list[str]
         data.__getitems__([0, 1])
 
 
+def test_data_set_of_a_bucket_leaves_out_only_our_objects(db: framedb.FrameDB, folder: Folder) -> None:
+    folder.fill(1)
+    folder.job.run(lambda item: item.text())
+    theirs = [f"recordings/{folder.name}/talk.wav", f"results/my-{folder.name}.json", f"results/my-{folder.name}/a"]
+    for key in (*theirs, f"recordings/{folder.name}/2026-12-25/10/00-07.120.ts"):
+        folder.objects.put(key, b"{}")
+
+    data = ObjectDataset(folder.objects.id, db=db)
+    keys = [data.key(index) for index in range(len(data))]
+    assert [key for key in keys if folder.name in key and key.startswith("re")] == theirs
+    assert f"results/{folder.job.name}.json" not in keys
+
+
 def test_data_set_pairs_objects_with_results(folder: Folder, caplog: pytest.LogCaptureFixture) -> None:
     folder.fill(3)
     folder.job.run(lambda item: {"n": int(item.text())})

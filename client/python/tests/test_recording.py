@@ -201,3 +201,21 @@ def test_clip_blames_its_period_for_a_change_within_a_middle_segment(
 def test_job_names_the_remedies_for_a_recording_that_is_not_in_a_bucket(recorded: framedb.FrameDB) -> None:
     with pytest.raises(framedb.ConflictError, match=r"archive, which is not a bucket.*object cp.*recording replay"):
         recorded.recording("gate").job("people", fps=1).run(print)
+
+
+@pytest.mark.slow
+def test_readers_fail_if_a_silent_instance_may_hold_more(recorder: Agent, recorded: framedb.FrameDB) -> None:
+    recording, start = recorded.recording("door"), int(time.time()) - 3600
+    for n in range(4):
+        recorded.put("door", np.zeros((32, 32, 3), np.uint8), time=start + n, format="bgr24")
+    eventually(lambda: recording.ranges(start, start + 4).ranges, "nothing is recorded")
+
+    create = ["storage", "create", "silent", "--node-tag", "node-1", "--external", "127.0.0.1:1", "--wait", "0"]
+    recorder.run(*create)
+    try:
+        assert len(list(recording.frames(start, start + 2))) >= 2
+        for read in (recording.mp4, recording.frames):
+            with pytest.raises(framedb.UnavailableError, match="silent did not answer"):
+                list(read(start - 60, start + 2))
+    finally:
+        recorder.run("storage", "remove", "silent")

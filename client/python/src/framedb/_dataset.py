@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import contextlib
+import functools
+import json
 import logging
 import operator
+import re
 from array import array
 from collections.abc import Callable, Iterable, Sequence
 from fnmatch import fnmatchcase
@@ -22,7 +25,9 @@ from ._transport.work import run_work
 
 _log = logging.getLogger("framedb")
 
-_OWN_FOLDERS = ("results/", "recordings/")
+_SEGMENT = re.compile(r"recordings/[^/]+/\d{4}-\d\d-\d\d/\d\d/\d\d-\d\d\.\d{3}\.(ts|frames|jsonl)")
+_OF_JOB = re.compile(r"results/([A-Za-z0-9][-A-Za-z0-9_]*)[./]")
+_LONGEST_DEFINITION = 128 << 10
 
 
 class _Packed:
@@ -108,12 +113,24 @@ class ObjectDataset:
                 _log.warning("the data set has the files of the last scan: %s", printable(link.get("reason", "")))
 
     def _list(self, prefix: str, patterns: Sequence[str]) -> set[str]:
-        keys = set()
-        for info in self._objects.list(prefix):
-            is_own = not prefix and info.key.startswith(_OWN_FOLDERS)
-            if not is_own and not info.key.endswith("/") and _matches(info.key[len(prefix) :], patterns):
-                keys.add(info.key)
-        return keys
+        is_job = functools.cache(self._is_job)
+
+        def is_own(key: str) -> bool:
+            found = _OF_JOB.match(key)
+            return is_job(found[1]) if found else _SEGMENT.fullmatch(key) is not None
+
+        listed = (info.key for info in self._objects.list(prefix))
+        matching = (key for key in listed if not key.endswith("/") and _matches(key[len(prefix) :], patterns))
+        return {key for key in matching if prefix or not is_own(key)}
+
+    def _is_job(self, name: str) -> bool:
+        """Report whether results/NAME.json is the definition of a job, and not a file of the user."""
+        key = f"results/{name}.json"
+        try:
+            fields = json.loads(self._objects.get(key)) if self._objects.stat(key).size <= _LONGEST_DEFINITION else None
+        except (NotFoundError, ValueError):
+            return False
+        return isinstance(fields, dict) and str(fields.get("format")).startswith("framedb-job-")
 
     def _add_labeled(self, bucket: str, keys: set[str], job: Job) -> None:
         """Keep the keys that have a result. Results come in the order of their keys."""

@@ -94,7 +94,7 @@ class _Answer(Generic[T]):
     gaps: list[tuple[float, float]]
     """The first 50 parts of the period that are missing. `more_gaps` counts the others."""
     unreachable: list[str]
-    """The persistent instances that did not answer. They may hold more of the period."""
+    """The persistent instances that did not answer. If they may hold more, UnavailableError follows the end."""
     pending: tuple[float, float] | None
     """The part of the period whose frames the source has sent, but the recording does not have yet."""
 
@@ -104,6 +104,7 @@ class _Answer(Generic[T]):
         connection: http.client.HTTPConnection,
         response: http.client.HTTPResponse,
         cause_of_cut: Callable[[str], tuple[str, str]],
+        query: dict[str, str],
     ) -> None:
         self._source, self._connection, self._response = source, connection, response
         self._cause_of_cut = cause_of_cut
@@ -116,6 +117,15 @@ class _Answer(Generic[T]):
         self.gaps, self.more_gaps = [_span(gap) for gap in covers["gaps"]], int(covers.get("more_gaps", 0))
         self.unreachable = covers.get("unreachable", [])
         self.pending = _pending(covers)
+        self._has_open_end = "from" not in query or "to" not in query
+
+    def _check_whole(self) -> None:
+        """Follows the last item."""
+        if self.unreachable and (self.gaps or self._has_open_end):
+            raise UnavailableError(
+                f"{self.unreachable[0]} did not answer, and may hold a part of this period: "
+                "ask again later, or give a start and an end within one of the recording's ranges"
+            )
 
     def _read(self, n: int) -> bytes:
         """Return n bytes, or fewer at the end."""
@@ -166,6 +176,7 @@ class Clip(_Answer[bytes]):
     def __next__(self) -> bytes:
         if piece := self._read(_CHUNK_SIZE):
             return piece
+        self._check_whole()
         raise StopIteration
 
 
@@ -205,9 +216,10 @@ class _Resumable(_Answer[Item]):
         connection: http.client.HTTPConnection,
         response: http.client.HTTPResponse,
         cause_of_cut: Callable[[str], tuple[str, str]],
+        query: dict[str, str],
         reopen: Callable[[dict[str, str]], _Opened],
     ) -> None:
-        super().__init__(source, connection, response, cause_of_cut)
+        super().__init__(source, connection, response, cause_of_cut, query)
         self._reopen, self._position = reopen, _Position()
         self._unread = bytearray()  # of the current response
 
@@ -218,6 +230,9 @@ class _Resumable(_Answer[Item]):
         while True:
             try:
                 item = self._decode()
+            except StopIteration:
+                self._check_whole()
+                raise
             except UnavailableError:
                 if not self._position.rewind():
                     raise
@@ -292,7 +307,7 @@ class Recording:
         With `upright`, players turn a camera's video as its live frames were turned.
         """
         query = {**period_query(start, end), **_turning(upright)}
-        return Clip(self._source, *self._open("", query), self._cause_of_cut)
+        return Clip(self._source, *self._open("", query), self._cause_of_cut, query)
 
     def frames(
         self, start: When, end: When, fps: float | None = None, size: str | None = None, *, upright: bool = False
@@ -304,7 +319,7 @@ class Recording:
         """
         query = {**period_query(start, end), "fps": str(fps or 0), "size": size or "", **_turning(upright)}
         reopen = partial(self._reopen, "/frames", query)
-        return RecordedFrames(self._source, *self._open("/frames", query), self._cause_of_cut, reopen)
+        return RecordedFrames(self._source, *self._open("/frames", query), self._cause_of_cut, query, reopen)
 
     def results(self, start: When = None, end: When = None, label: str | None = None) -> RecordedResults:
         """Return what a stage has forwarded in a period. The source must be the stage's, such as "detector.gate".
@@ -314,7 +329,7 @@ class Recording:
         """
         query = {**period_query(start, end), "label": "" if label is None else str(label)}
         reopen = partial(self._reopen, "/results", query)
-        return RecordedResults(self._source, *self._open("/results", query), self._cause_of_cut, reopen)
+        return RecordedResults(self._source, *self._open("/results", query), self._cause_of_cut, query, reopen)
 
     def job(
         self,
