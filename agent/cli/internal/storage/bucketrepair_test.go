@@ -81,6 +81,7 @@ func TestRepairRestoresTheNewestBackupFromBeforeTheRebuild(t *testing.T) {
 	now := time.Now()
 	api.Answer("GET /v1/framedbs/corpus/backups", []wire.Backup{
 		{Name: "old", Created: now.Add(-2 * time.Hour)}, {Name: "new", Created: now.Add(-time.Hour)}, {Name: "later", Created: now.Add(time.Hour)},
+		{Name: "of-another", Created: now.Add(-time.Minute), Identity: "0123456789abcdef", Foreign: true},
 	})
 	api.Answer("POST /v1/framedbs/corpus/backups/new/restore", wire.BackupLine[wire.RestoreReport]{Result: &wire.RestoreReport{}})
 	clitest.Fixture{API: api}.Run(t, "bucket", "repair", "corpus", "--target", "s3")
