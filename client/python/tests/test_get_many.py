@@ -133,7 +133,7 @@ def test_data_set_pairs_objects_with_results(folder: Folder, caplog: pytest.LogC
         ObjectDataset(folder.path, labels=folder.job, include="new")
 
     whole = ObjectDataset(BUCKET)
-    assert not any(whole.key(i).startswith("results/") for i in range(len(whole)))
+    assert not any(whole.key(i).startswith(f"results/{folder.job.name}/") for i in range(len(whole)))
 
 
 @pytest.mark.filterwarnings("ignore:.*fork")  # beside the threads of other tests

@@ -205,15 +205,19 @@ def test_job_names_the_remedies_for_a_recording_that_is_not_in_a_bucket(recorded
 
 @pytest.mark.slow
 def test_readers_fail_if_a_silent_instance_may_hold_more(recorder: Agent, recorded: framedb.FrameDB) -> None:
-    recording, start = recorded.recording("door"), int(time.time()) - 3600
-    for n in range(4):
-        recorded.put("door", np.zeros((32, 32, 3), np.uint8), time=start + n, format="bgr24")
-    eventually(lambda: recording.ranges(start, start + 4).ranges, "nothing is recorded")
+    recorded.map("yard")
+    recorder.run("ingestion", "set", "yard", "--record", "archive")
+    eventually(lambda: has_joined(recorded, "recording-yard"), "nothing records")
 
-    create = ["storage", "create", "silent", "--node-tag", "node-1", "--external", "127.0.0.1:1", "--wait", "0"]
-    recorder.run(*create)
+    recording, start = recorded.recording("yard"), int(time.time()) - 10
+    for n in range(4):
+        recorded.put("yard", np.zeros((32, 32, 3), np.uint8), time=start + n, format="bgr24")
+    whole = len(list(recording.frames(start, start + 2)))
+
+    silent = {"framedb_id": "silent", "node_tag": "node-1", "external": {"address": "127.0.0.1:1"}}
+    recorded._client.request("POST", "/v1/storage", query={"wait": "0s"}, json_body=silent)
     try:
-        assert len(list(recording.frames(start, start + 2))) >= 2
+        assert len(list(recording.frames(start, start + 2))) == whole
         for read in (recording.mp4, recording.frames):
             with pytest.raises(framedb.UnavailableError, match="silent did not answer"):
                 list(read(start - 60, start + 2))
