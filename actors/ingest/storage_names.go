@@ -8,8 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
+	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
@@ -30,15 +29,25 @@ const (
 func (s *Storage) withFirstNames(ctx context.Context, all []frames.LaneFrame) ([]frames.LaneFrame, error) {
 	named := slices.Clone(all)
 
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+
 	// The database commits concurrent small puts together.
-	group, ctx := errgroup.WithContext(ctx)
+	var group job.Group
 	group.SetLimit(parallelTokens)
-	for i, f := range named {
-		if f.Token != (frames.FrameToken{}) && f.Token != framewrite.NoToken() {
-			group.Go(func() error { return s.takeFirstName(ctx, &named[i]) })
+	for i, f := range all {
+		if f.Token == (frames.FrameToken{}) || f.Token == framewrite.NoToken() {
+			continue
 		}
+		group.Go(func() {
+			if err := s.takeFirstName(ctx, &named[i]); err != nil {
+				fail(err)
+			}
+		})
 	}
-	return named, group.Wait()
+
+	group.Wait()
+	return named, context.Cause(ctx)
 }
 
 // takeFirstName notes the name of a frame, or renames the frame if its token has a name already.
