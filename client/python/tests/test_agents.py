@@ -247,7 +247,8 @@ def test_client_tries_default_agent_locations(monkeypatch: pytest.MonkeyPatch) -
     monkeypatch.delenv("FRAMEDB_ADDR")
     monkeypatch.delenv("FRAMEDB_SOCKET", raising=False)
     addresses = [str(a) for a in framedb.connect()._client.settings.addresses]
-    assert addresses == ["unix:///run/framedb/agent.sock", "unix:///var/lib/framedb/agent.sock", "http://127.0.0.1:5000"]
+    sockets = ["unix:///run/framedb/agent.sock", "unix:///var/lib/framedb/agent.sock"]
+    assert addresses == [*sockets, "http://127.0.0.1:5000"]
 
 
 def test_named_socket_is_the_only_address(monkeypatch: pytest.MonkeyPatch) -> None:
