@@ -74,7 +74,7 @@ func (l *load) produce(id uint64, level ingest.Level, direct bool) error {
 
 func (l *load) store(ctx context.Context, fs []ingest.Frame, level ingest.Level, direct bool) ([]ingest.Result, error) {
 	if direct {
-		return l.b.db.StoreOnce(ctx, cam1, fs, frames.PutOptions{Replicas: level.Replicas})
+		return l.b.db.StoreOnce(ctx, cam1, fs, optionsOf(level))
 	}
 	results, err := l.b.api.Ingest(ctx, cam1, fs, client.IngestOptions{Level: level})
 	for _, r := range results {
@@ -83,6 +83,14 @@ func (l *load) store(ctx context.Context, fs []ingest.Frame, level ingest.Level,
 		}
 	}
 	return results, err
+}
+
+// optionsOf returns the options with which a direct write reaches a level, and no more.
+func optionsOf(level ingest.Level) frames.PutOptions {
+	if level.Replicas == 0 {
+		return frames.PutOptions{Replicas: frames.MasterOnly}
+	}
+	return frames.PutOptions{Replicas: level.Replicas}
 }
 
 // awaitMore waits until n more frames are acknowledged at a level.

@@ -14,7 +14,6 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client"
-	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
 )
@@ -161,7 +160,7 @@ func (p *produced) deliver(ctx context.Context, w *worker) ([]ingest.Level, erro
 	}
 	switch p.via {
 	case viaRedis:
-		results, err := w.db.StoreOnce(ctx, p.source, fs, frames.PutOptions{Replicas: p.frames[0].level.Replicas})
+		results, err := w.db.StoreOnce(ctx, p.source, fs, optionsOf(p.frames[0].level))
 		return p.levels(results, err)
 	case viaHTTP:
 		return p.post(ctx, w, &fs[0])
