@@ -125,20 +125,16 @@ func TestPackagesHaveOneComment(t *testing.T) {
 	}
 }
 
-// sources parses the module's Go files and returns them by relative path. It skips nested
-// modules.
+// sources parses the module's Go files and returns them by relative path. Like the go command,
+// it skips nested modules and testdata.
 func sources(t *testing.T, mode parser.Mode) map[string]*ast.File {
 	t.Helper()
-	return sourcesIn(t, token.NewFileSet(), mode)
-}
-
-func sourcesIn(t *testing.T, fset *token.FileSet, mode parser.Mode) map[string]*ast.File {
-	t.Helper()
+	fset := token.NewFileSet()
 	const root = "../.."
 	files := map[string]*ast.File{}
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err == nil && d.IsDir() && path != root {
-			if _, err := os.Stat(filepath.Join(path, "go.mod")); err == nil || d.Name() == ".cache" {
+			if _, err := os.Stat(filepath.Join(path, "go.mod")); err == nil || d.Name() == ".cache" || d.Name() == "testdata" {
 				return fs.SkipDir
 			}
 		}
