@@ -375,6 +375,10 @@ func TestNonObjectBodiesAreRejected(t *testing.T) {
 				r.want(t, 400) // an unknown field goes first
 				continue
 			}
+			if name == "deep" && strings.HasSuffix(e.path, "ssignSource") {
+				r.refused(t, wire.CodeUnknownField, "metadata") // the route would ignore it
+				continue
+			}
 			if f := r.failure(t); f.Code != wire.CodeMalformed || r.status != 400 {
 				t.Errorf("%s, %s: got %d %s (%s), want 400 malformed", e, name, r.status, f.Code, f.Message)
 			}

@@ -174,7 +174,7 @@ func TestWaitsOutlastBodyDeadline(t *testing.T) {
 		body := `{"name":"slow","node_tag":"node-1","replicas":1,"quorum":1}`
 		send(t, c, fmt.Sprintf("POST /v1/clusters?wait=5m HTTP/1.1\r\nHost: a\r\nContent-Length: %d\r\n\r\n%s", len(body), body))
 		start := time.Now()
-		for _, want := range []int{201, 200} {
+		for _, want := range []int{504, 200} {
 			res, err := http.ReadResponse(r, nil)
 			if err != nil {
 				t.Fatal(err)
@@ -185,7 +185,7 @@ func TestWaitsOutlastBodyDeadline(t *testing.T) {
 			if d := time.Since(start); d != 5*time.Minute {
 				t.Errorf("answered after %v", d)
 			}
-			if want == 201 {
+			if want == 504 {
 				send(t, c, "GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n")
 			}
 		}
