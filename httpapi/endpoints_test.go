@@ -3,6 +3,7 @@ package httpapi_test
 import (
 	"encoding/json"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -365,6 +366,9 @@ func notJSON() map[string]string {
 func TestNonObjectBodiesAreRejected(t *testing.T) {
 	a := newAPI(t).populate()
 	before := a.store.tables(t)
+	refuseMetadata := []string{
+		"/cluster/createCluster", "/cluster/createClusters", "/replication/createReplication", "/routing/reassignSource", "/routing/ressignSource",
+	}
 	for _, e := range endpoints() {
 		if e.body == "" {
 			continue
@@ -375,7 +379,7 @@ func TestNonObjectBodiesAreRejected(t *testing.T) {
 				r.want(t, 400) // an unknown field goes first
 				continue
 			}
-			if name == "deep" && strings.HasSuffix(e.path, "ssignSource") {
+			if name == "deep" && slices.Contains(refuseMetadata, e.path) {
 				r.refused(t, wire.CodeUnknownField, "metadata") // the route would ignore it
 				continue
 			}

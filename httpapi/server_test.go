@@ -16,6 +16,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/internal/disk/socketfile"
 	"github.com/framedb/framedb/internal/testkit/leaktest"
 )
 
@@ -136,7 +137,7 @@ func TestListenUnix(t *testing.T) {
 	if _, err := httpapi.ListenUnix(path); !errors.Is(err, wire.ErrConflict) {
 		t.Errorf("a socket that answers: %v", err)
 	}
-	first.(*net.UnixListener).SetUnlinkOnClose(false) // as kill -9 would
+	first.(*socketfile.Listener).SetUnlinkOnClose(false) // as kill -9 would
 	first.Close()
 	second, err := httpapi.ListenUnix(path)
 	if err != nil {

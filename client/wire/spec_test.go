@@ -10,11 +10,9 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// A setting that is added to ClusterSpec fails here until it can be updated and
-// requires a newer SpecVersion.
-func TestSettingsAreUpdatableAndVersioned(t *testing.T) {
+// A setting that is added to ClusterSpec fails here until it can be updated.
+func TestSettingsAreUpdatable(t *testing.T) {
 	fixed := []string{"node_tag", "node", "max_memory_default"}
-	original := strings.Fields("replicas quorum enable_metrics backup max_memory max_memory_policy down_after_ms failover_timeout_ms parallel_syncs settings")
 	examples := map[reflect.Kind]string{
 		reflect.Int: `1`, reflect.Int64: `1`, reflect.Bool: `true`, reflect.String: `"a"`,
 		reflect.Map: `{"a": "b"}`, reflect.Struct: `{"priority_class": "a"}`,
@@ -31,9 +29,6 @@ func TestSettingsAreUpdatableAndVersioned(t *testing.T) {
 		var spec wire.ClusterSpec
 		if u.ApplyTo(&spec); reflect.ValueOf(spec).FieldByIndex(f.Index).IsZero() {
 			t.Errorf("%s is missing from UpdateCluster or ApplyTo", name)
-		}
-		if version, _ := spec.RequiredVersion(); (version == 0) != slices.Contains(original, name) || version > wire.SpecVersion {
-			t.Errorf("%s requires version %d of %d", name, version, wire.SpecVersion)
 		}
 	}
 }

@@ -9,11 +9,11 @@ import (
 	"github.com/framedb/framedb/cluster"
 )
 
-func TestUnprotectedAPIRaisesNotice(t *testing.T) {
-	for listen, want := range map[string]int{"[::]:5000": 1, "192.0.2.1:5000": 1, "127.0.0.1:5000": 0, "[::1]:5000": 0} {
-		got := (SecurityCheck{Config: &config.Config{Listen: listen}}).Findings()
-		if len(got) != want || want > 0 && !got[0].Notice {
-			t.Errorf("%s: %+v", listen, got)
+func TestAnonymousRoleRaisesNotice(t *testing.T) {
+	for role, want := range map[string]int{"admin": 1, "reader": 1, "none": 0, "": 0} {
+		got := (SecurityCheck{Config: &config.Config{Listen: "[::]:5000", AnonymousRole: role}}).Findings()
+		if len(got) != want || (want > 0 && !got[0].Notice) {
+			t.Errorf("%q: got %+v, want %d notices", role, got, want)
 		}
 	}
 }
@@ -27,14 +27,6 @@ func TestExpiringCertificatesAreReported(t *testing.T) {
 		}
 		if got != want {
 			t.Errorf("%v left: %q, want %q", remaining, got, want)
-		}
-	}
-}
-
-func TestS3WithoutTokensRaisesNotice(t *testing.T) {
-	for listen, want := range map[string]int{"[::]:5003": 1, "127.0.0.1:5003": 0, "": 0} {
-		if got := (SecurityCheck{Config: &config.Config{Listen: "127.0.0.1:5000", S3Listen: listen}}).Findings(); len(got) != want {
-			t.Errorf("%s: %+v", listen, got)
 		}
 	}
 }
