@@ -177,8 +177,8 @@ func TestBadObjectRequestsChangeNothing(t *testing.T) {
 	before := a.allObjects(corpus)
 	long := strings.Repeat("k", 4096)
 	for _, path := range []string{"/", "/" + long, "/" + long[:256], "/a%00b", "/%00", "/a%0Ab", "/%FF%FE", "/..", "/a/../b", "/%2E%2E/b", "/a%2F..%2Fb", "/./a", "/a/.", "/a%20"} {
-		for _, method := range []string{"GET", "PUT", "DELETE"} {
-			a.do(method, corpus+path, "x").want(t, 400).refused(t, wire.CodeInvalidArgument, "key")
+		for method, body := range map[string]string{"GET": "", "PUT": "x", "DELETE": ""} {
+			a.do(method, corpus+path, body).want(t, 400).refused(t, wire.CodeInvalidArgument, "key")
 		}
 		a.do("HEAD", corpus+path, "").want(t, 400)
 		a.do("PUT", corpus+"/copy", "", "X-Framedb-Copy-Source", "corpus"+path).want(t, 400).refused(t, wire.CodeInvalidArgument, "X-Framedb-Copy-Source")

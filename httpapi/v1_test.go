@@ -64,7 +64,7 @@ func TestWaitsEndOnCompletion(t *testing.T) {
 	a.store.applied = nil
 	done := make(chan answer)
 	go func() {
-		done <- a.post("/v1/clusters?wait=10m", `{"name":"slow","node_tag":"node-1","replicas":1,"quorum":1}`)
+		created <- a.post("/v1/clusters?wait=10m", `{"name":"slow","node_tag":"node-1","replicas":1,"quorum":1}`)
 	}()
 	eventually(t, "the cluster is asked for", func() bool { _, found := a.store.View().Cluster("slow"); return found })
 	a.store.report("slow")
@@ -322,13 +322,13 @@ func TestBlockingQueriesWaitForChange(t *testing.T) {
 	r.want(t, 200)
 }
 
-// Shutdown ends blocking queries and waits with the current state.
+// Shutdown ends a blocking query with the current state, and a wait for a new cluster without success.
 func TestShutdownEndsWaits(t *testing.T) {
 	a := newAPI(t).populate()
 	a.store.applied = nil
 	index := a.get("/v1/clusters").index(t)
-	done := make(chan answer, 2)
-	go func() { done <- a.get(fmt.Sprintf("/v1/clusters?index=%d&wait=10m", index)) }()
+	listed, created := make(chan answer, 1), make(chan answer, 1)
+	go func() { listed <- a.get(fmt.Sprintf("/v1/clusters?index=%d&wait=10m", index)) }()
 	go func() {
 		done <- a.post("/v1/clusters?wait=10m", `{"name":"slow","node_tag":"node-1","replicas":1,"quorum":1}`)
 	}()
@@ -336,11 +336,8 @@ func TestShutdownEndsWaits(t *testing.T) {
 	if err := a.server.Shutdown(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	for range 2 {
-		if r := <-done; r.status != http.StatusOK && r.status != http.StatusCreated {
-			t.Errorf("%d %s", r.status, r.body)
-		}
-	}
+	(<-listed).want(t, http.StatusOK)
+	(<-created).refused(t, wire.CodeTimeout, "")
 	// Clients treat a 503 without Retry-After as final.
 	for _, r := range []answer{a.get("/readyz"), a.get("/v1/frames/cam-1")} {
 		if r.refused(t, wire.CodeUnavailable, ""); r.header.Get("Retry-After") != "1" {
