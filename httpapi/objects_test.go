@@ -184,8 +184,8 @@ func TestBadObjectRequestsChangeNothing(t *testing.T) {
 		a.do("PUT", corpus+"/copy", "", "X-Framedb-Copy-Source", "corpus"+path).want(t, 400).refused(t, wire.CodeInvalidArgument, "X-Framedb-Copy-Source")
 	}
 	for _, id := range []string{"Corpus", "a_b", "%2e%2e", "a%2Fb", "-a", strings.Repeat("a", 64)} {
-		for _, method := range []string{"GET", "PUT", "DELETE"} {
-			a.do(method, "/v1/framedbs/"+id+"/objects/x", "x").want(t, 400).refused(t, wire.CodeInvalidArgument, "framedb_id")
+		for method, body := range map[string]string{"GET": "", "PUT": "x", "DELETE": ""} {
+			a.do(method, "/v1/framedbs/"+id+"/objects/x", body).want(t, 400).refused(t, wire.CodeInvalidArgument, "framedb_id")
 		}
 	}
 	tag := objects.SumOf([]byte("there")).ETag()

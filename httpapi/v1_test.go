@@ -64,7 +64,7 @@ func TestWaitsEndOnCompletion(t *testing.T) {
 	a.store.applied = nil
 	done := make(chan answer)
 	go func() {
-		created <- a.post("/v1/clusters?wait=10m", `{"name":"slow","node_tag":"node-1","replicas":1,"quorum":1}`)
+		done <- a.post("/v1/clusters?wait=10m", `{"name":"slow","node_tag":"node-1","replicas":1,"quorum":1}`)
 	}()
 	eventually(t, "the cluster is asked for", func() bool { _, found := a.store.View().Cluster("slow"); return found })
 	a.store.report("slow")
@@ -330,7 +330,7 @@ func TestShutdownEndsWaits(t *testing.T) {
 	listed, created := make(chan answer, 1), make(chan answer, 1)
 	go func() { listed <- a.get(fmt.Sprintf("/v1/clusters?index=%d&wait=10m", index)) }()
 	go func() {
-		done <- a.post("/v1/clusters?wait=10m", `{"name":"slow","node_tag":"node-1","replicas":1,"quorum":1}`)
+		created <- a.post("/v1/clusters?wait=10m", `{"name":"slow","node_tag":"node-1","replicas":1,"quorum":1}`)
 	}()
 	eventually(t, "the cluster is asked for", func() bool { _, found := a.store.View().Cluster("slow"); return found })
 	if err := a.server.Shutdown(t.Context()); err != nil {
