@@ -139,3 +139,14 @@ func TestEveryRouteThatMovesACameraStopsItFirst(t *testing.T) {
 		}
 	}
 }
+
+// A client repeats a request whose agent is slow to answer, also when that has succeeded.
+func TestNodeRemovalCanBeRepeatedWithItsKey(t *testing.T) {
+	a := newAPI(t)
+	a.store.must(t, state.RegisterNode{Node: wire.Node{Name: "gone"}})
+
+	for range 2 {
+		a.do("DELETE", "/v1/nodes/gone", "", wire.HeaderRequestID, "first").want(t, 200)
+	}
+	a.do("DELETE", "/v1/nodes/gone", "", wire.HeaderRequestID, "second").want(t, 404)
+}

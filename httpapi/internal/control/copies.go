@@ -116,7 +116,7 @@ func (s *Service) MoveStorage(c *gin.Context, id wire.FrameDBID, in wire.MoveSto
 
 	// The store answers a repetition with the first result, whatever its command says.
 	cmd, err := s.planMove(id, in)
-	if err != nil && !s.isRepeated(c, requested) {
+	if err != nil && !s.IsRepeated(c, requested) {
 		return wire.PersistentInstance{}, err
 	}
 	if err := s.ProposeAs(c, requested, cmd); err != nil {

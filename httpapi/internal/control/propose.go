@@ -36,9 +36,9 @@ func (s *Service) ProposeAs(c *gin.Context, requested, cmd state.Command) error 
 	return err
 }
 
-// isRepeated reports whether the store has the result of this request. A handler must ask before it refuses
+// IsRepeated reports whether the store has the result of this request. A handler must ask before it refuses
 // a request for a state which that request itself may have caused.
-func (s *Service) isRepeated(c *gin.Context, requested state.Command) bool {
+func (s *Service) IsRepeated(c *gin.Context, requested state.Command) bool {
 	key, err := web.RequestID(c)
 	if err != nil || key == "" {
 		return false

@@ -45,7 +45,8 @@ func (s *Service) RemoveNode(c *gin.Context) (web.Reply, error) {
 	}
 	row, found := s.cfg.Store.View().Node(name)
 	// An interrupted removal leaves the node in Raft only; repeating it finishes the job.
-	if !found && !slices.ContainsFunc(s.cfg.Raft.RaftStatus().Servers, func(r wire.RaftServer) bool { return r.Name == name }) {
+	isInRaft := slices.ContainsFunc(s.cfg.Raft.RaftStatus().Servers, func(r wire.RaftServer) bool { return r.Name == name })
+	if !found && !isInRaft && !s.cfg.Control.IsRepeated(c, state.RemoveNode{Name: name}) {
 		return web.Reply{}, wire.Errorf(wire.CodeNotFound, "node %q is unknown", name)
 	}
 	if s.cfg.Control.Alive(name) {
