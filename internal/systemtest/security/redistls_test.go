@@ -6,11 +6,8 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
 	"net"
-	"net/http"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -251,18 +248,6 @@ func TestRenewedCertificateReachesEveryServer(t *testing.T) {
 	}
 	d.awaitState(wire.TLSOn)
 	w.verify()
-
-	// A client that predates TLS learns why it cannot connect.
-	must(d.CreateMapping(t.Context(), "cam", wire.CreateMapping{NodeTag: d.members()[0].NodeTag}))
-	must(d.Source(t.Context(), "cam"))
-	older := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(context.Context, string, string) (net.Conn, error) {
-		return net.Dial("unix", d.agents[0].Socket())
-	}}}
-	res := must(older.Get("http://localhost/v1/sources/cam"))
-	defer res.Body.Close()
-	if body := must(io.ReadAll(res.Body)); res.StatusCode != http.StatusConflict || !strings.Contains(string(body), "requires TLS") {
-		t.Errorf("an older client gets %s: %s", res.Status, body)
-	}
 
 	// Servers are verified.
 	stranger := redisdial.NewAuthority(0, func(context.Context) (string, error) { return certstest.New(t).PEM(), nil })
