@@ -223,11 +223,6 @@ def test_rmdir_deletes_only_the_marker_of_an_empty_folder(
     assert not fs.exists(folder)
 
 
-def test_folder_can_be_listed_after_mkdir(fs: FrameDBFileSystem, top: str) -> None:
-    fs.mkdir(f"framedb://{top}/d")
-    assert fs.ls(f"{top}/d") == []
-
-
 def test_listings_have_instances_and_no_frames(fs: FrameDBFileSystem, db: framedb.FrameDB, job_bucket: None) -> None:
     db.map("listed", cluster="alpha", groups=False, ref_count=1)
     frame = db.put("listed", b"frame")

@@ -50,7 +50,6 @@ class ObjectFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
     def __init__(self, client: Client) -> None:
         super().__init__()
         self._client = client
-        self._made_folders: set[str] = set()
 
     def _split(self, path: str) -> tuple[Objects, str]:
         """Return the instance and the key of a path. The key is empty for the top of an instance."""
@@ -120,13 +119,9 @@ class ObjectFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
             entries = {name: _folder(name) for name in (i.get("cluster") or i["framedb_id"] for i in instances)}
         elif entries := {entry["name"]: entry for entry in self._below(path, "/")}:
             entries.pop(path, None)
-        elif "/" in path and (path not in self._made_folders or self.isfile(path)):
+        elif "/" in path:
             entries = {path: self.info(path)}
         return [entries[name] if detail else name for name in sorted(entries)]
-
-    def mkdir(self, path: str, create_parents: bool = True, **kwargs: Any) -> None:
-        """Store nothing, but let `ls` list the folder as empty. DuckDB does that before it writes partitions."""
-        self._made_folders.add(self._strip_protocol(path))
 
     def walk(self, path: str, *arguments: Any, **kwargs: Any) -> Any:
         """Walk a tree. By default only a missing folder is left out, and other errors are raised."""
