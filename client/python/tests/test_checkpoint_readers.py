@@ -69,7 +69,9 @@ def test_reader_changes_no_version(folder: Folder, handle: Handle) -> None:
     assert values(handle()) == ["a"]
 
     handle(version="b").run(lambda _: "b")
-    assert (values(handle(version="org/a")), handle().status().version) == (["b"], "b")
+    with pytest.raises(framedb.ConflictError, match="has the version b, and not org/a"):
+        values(handle(version="org/a"))
+    assert (values(handle()), handle().status().version) == (["b"], "b")
 
     forget(handle())
     for options, error in ({}, framedb.ConflictError), ({"version": "c"}, framedb.NotFoundError):

@@ -310,13 +310,16 @@ def test_later_step_keeps_the_answers_that_know_their_source_by_its_stamp(
         calls.append(row.source.size)
         return {"answer": len(calls)}
 
+    def split(_: framedb.JobItem) -> Any:
+        return ({"n": n} for n in range(2))
+
     calls: list[int] = []
     (tmp_path / "a").touch()
     os.truncate(tmp_path / "a", 200 << 20)
     os.utime(tmp_path / "a", (1e9, 1e9))
     db.create_link(folder.path, tmp_path.resolve())
     step = db.job(folder.job, f"{folder.name}-next", rows=True)
-    folder.job.run(lambda _: ({"n": n} for n in range(2)))
+    folder.job.run(split)
 
     with monkeypatch.context() as released:
         released.setattr(source_identity, "hash_file", lambda source: source.checksum)
@@ -324,8 +327,9 @@ def test_later_step_keeps_the_answers_that_know_their_source_by_its_stamp(
     step.run(function)
     assert step.table(inputs=True)["answer"].to_pylist() == [1, 2]
 
-    os.utime(tmp_path / "a", (1e9, 1e9))  # the agent then compares the file, and knows its checksum
-    folder.job.run(len)
+    os.utime(tmp_path / "a", (1e9, 1e9))  # another ctime repeats the first step, whose result has no checksum
+    folder.job.run(split)
+    step.run(function)
     assert step.table(inputs=True)["answer"].to_pylist() == [1, 2]
     agent.run("bucket", "unlink", folder.path)
 

@@ -28,7 +28,7 @@ def call(item):
         {during_b}
     print(item.name, flush=True)
 
-framedb.job("./docs", "names", checkpoint_dir={root!r}).run(call)
+framedb.job("./docs", "names", checkpoint_dir={root!r}).run(call, keep_results=True)
 """
 
 
