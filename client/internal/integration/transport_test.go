@@ -33,6 +33,7 @@ func interceptedBucket(t *testing.T, a *apitest.API, first interception) *object
 
 	var used atomic.Bool
 	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r.Header.Del("Authorization") // the agent does not know the token
 		if strings.Contains(r.URL.Path, "/objects") && !used.Swap(true) {
 			first(w, r, agent)
 		} else {
