@@ -26,7 +26,6 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/buffers"
-	"github.com/framedb/framedb/internal/frames/groupstore"
 	"github.com/framedb/framedb/internal/frames/redismaster"
 )
 
@@ -50,8 +49,6 @@ func New(cfg Config, name wire.ClusterName, members []wire.Instance) *Cluster {
 }
 
 func (c *Cluster) client() *redismaster.Client { return (*redismaster.Client)(c) }
-
-func (c *Cluster) groups() groupstore.Store { return groupstore.On(c.client()) }
 
 // caches holds what the read path keeps between calls.
 type caches struct {

@@ -57,6 +57,7 @@ func (e ends) searchProc() (uid uint32, err error) {
 	}
 
 	for range procReads {
+		//lint:ignore SA1019 the advice is to use netlink, and this is the way without it
 		for _, read := range []func() (procfs.NetTCP, error){proc.NetTCP, proc.NetTCP6} {
 			sockets, _ := read() // a kernel without IPv6 lacks the second table
 			for _, s := range sockets {
