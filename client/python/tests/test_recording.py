@@ -205,13 +205,13 @@ def test_job_names_the_remedies_for_a_recording_that_is_not_in_a_bucket(recorded
 
 @pytest.mark.slow
 def test_readers_fail_if_a_silent_instance_may_hold_more(recorder: Agent, recorded: framedb.FrameDB) -> None:
-    recorded.map("lane")
-    recorder.run("ingestion", "set", "lane", "--record", "archive")
-    eventually(lambda: has_joined(recorded, "recording-lane"), "nothing records")
+    recorded.map("ramp")
+    recorder.run("ingestion", "set", "ramp", "--record", "archive")
+    eventually(lambda: has_joined(recorded, "recording-ramp"), "nothing records")
 
-    recording, start = recorded.recording("lane"), int(time.time()) - 10
+    recording, start = recorded.recording("ramp"), int(time.time()) - 10
     for n in range(4):
-        recorded.put("lane", np.zeros((32, 32, 3), np.uint8), time=start + n, format="bgr24")
+        recorded.put("ramp", np.zeros((32, 32, 3), np.uint8), time=start + n, format="bgr24")
     whole = len(list(recording.frames(start, start + 2)))
 
     silent = {"framedb_id": "silent", "node_tag": "node-1", "external": {"address": "127.0.0.1:1"}}
