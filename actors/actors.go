@@ -19,12 +19,12 @@ import (
 	"github.com/framedb/framedb/actors/internal/spread"
 	"github.com/framedb/framedb/actors/storage"
 	"github.com/framedb/framedb/actors/sweep"
-	"github.com/framedb/framedb/client/redisdial"
-	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/internal/agentparts"
 	"github.com/framedb/framedb/internal/crashlog"
+	"github.com/framedb/framedb/internal/replication/redisdial"
+	"github.com/framedb/framedb/internal/replication/sentinel"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/agent/internal/config"
-	"github.com/framedb/framedb/client/certs"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/peers/certs"
 )
 
 func runCerts(dir string, args ...string) error {

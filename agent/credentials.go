@@ -8,13 +8,13 @@ import (
 
 	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/agent/internal/health"
-	"github.com/framedb/framedb/client/certs"
-	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/redisacl"
 	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/peers/certs"
+	"github.com/framedb/framedb/internal/replication/redisdial"
 )
 
 func openCerts(_ context.Context, a *agent) error {

@@ -8,11 +8,11 @@ import (
 	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/agent/internal/datadir"
 	"github.com/framedb/framedb/agent/internal/sqlitedriver"
-	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/process"
 	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/replication/newest"
+	"github.com/framedb/framedb/internal/replication/sentinel"
 )
 
 func openDriver(ctx context.Context, a *agent) error {

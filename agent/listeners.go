@@ -9,11 +9,11 @@ import (
 	"path/filepath"
 
 	"github.com/framedb/framedb/agent/internal/config"
-	"github.com/framedb/framedb/client/certs"
-	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/disk/socketfile"
+	"github.com/framedb/framedb/internal/frames/sharedmem"
+	"github.com/framedb/framedb/internal/peers/certs"
 )
 
 // plainHTTP is the response to a plaintext request on a TLS listener.

@@ -13,10 +13,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/framedb/framedb/client/certs"
-	"github.com/framedb/framedb/client/token"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/feature"
+	"github.com/framedb/framedb/internal/peers/certs"
+	"github.com/framedb/framedb/internal/peers/token"
 	"github.com/framedb/framedb/internal/personal"
 	"github.com/framedb/framedb/internal/text/agentaddr"
 )

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/replication/redisdial"
 	"github.com/framedb/framedb/internal/storage/localconn"
 	"github.com/framedb/framedb/internal/storage/pool"
 )

@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/frames/sharedmem"
 )
 
 // consumerMemory is a reference-counted handle to an agent's shared memory. The connection

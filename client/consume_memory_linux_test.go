@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/framedb/framedb/client/sharedmem"
+	"github.com/framedb/framedb/internal/frames/sharedmem"
 	"github.com/framedb/framedb/internal/testkit/proctest"
 )
 

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/frames"
-	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/replication/sentinel"
 	"github.com/framedb/framedb/internal/text/textfile"
 )
 

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/frames"
-	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/frames/sharedmem"
 )
 
 // ViewOptions holds the options of [FrameDB.ViewFrames].

@@ -8,11 +8,11 @@ import (
 	"slices"
 
 	"github.com/framedb/framedb/client/frames"
-	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/framewrite"
 	"github.com/framedb/framedb/internal/frames/metadata"
 	"github.com/framedb/framedb/internal/frames/redismaster"
+	"github.com/framedb/framedb/internal/frames/sharedmem"
 )
 
 // OutputSerializer converts outputs to the values to store. It must not modify its

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/client/objects/reststore"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/peers/reach"
 	"github.com/framedb/framedb/internal/storage/pool"
+	"github.com/framedb/framedb/internal/storage/reststore"
 )
 
 // Objects returns the object store of a persistent instance or a cluster. A cluster's name

@@ -8,9 +8,9 @@ import (
 	"os"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/client/objects/reststore"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/localfile"
+	"github.com/framedb/framedb/internal/storage/reststore"
 )
 
 // LocalObject is one version of an object as a file on this machine.

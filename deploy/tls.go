@@ -1,9 +1,9 @@
 package deploy
 
 import (
-	"github.com/framedb/framedb/client/certs"
-	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/peers/certs"
+	"github.com/framedb/framedb/internal/replication/redisdial"
 )
 
 // TLS holds what a node needs for clusters with TLS. A nil TLS is that of an agent without

@@ -7,7 +7,6 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/activity"
 	"github.com/framedb/framedb/httpapi/internal/bodyapi"
@@ -31,6 +30,7 @@ import (
 	"github.com/framedb/framedb/internal/peers/catchup"
 	"github.com/framedb/framedb/internal/peers/peerauth"
 	"github.com/framedb/framedb/internal/personal"
+	"github.com/framedb/framedb/internal/replication/redisdial"
 	"github.com/framedb/framedb/internal/video/rawjpeg"
 	"github.com/framedb/framedb/raftstore/state"
 )

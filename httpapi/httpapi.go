@@ -16,11 +16,11 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/framedb/framedb/client/frames"
-	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/agentparts"
 	"github.com/framedb/framedb/internal/peers/deadpeer"
+	"github.com/framedb/framedb/internal/replication/sentinel"
 )
 
 // Connection limits. Bodies, large responses and event stream chunks have their own, much

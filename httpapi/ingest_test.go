@@ -17,9 +17,9 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/ingest"
-	"github.com/framedb/framedb/client/ingest/images"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/internal/images"
 )
 
 // fakeIngest stands in for the service that takes frames in; it keeps what it took.

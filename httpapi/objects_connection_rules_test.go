@@ -20,8 +20,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/client/token"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/peers/token"
 	"github.com/framedb/framedb/internal/storage/localconn"
 	"github.com/framedb/framedb/internal/testkit/apitest"
 	"github.com/framedb/framedb/raftstore/state"

@@ -6,8 +6,8 @@ import (
 	"unsafe"
 
 	"github.com/framedb/framedb/actors/framecache/arena"
-	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/frames/sharedmem"
 )
 
 // buffers holds the memory that the agent's own writers have taken. Store.mu guards it.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/frames"
-	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/frames/sharedmem"
 )
 
 // demandPeriod is the least time for which a size counts as wanted after a consumer has read it.

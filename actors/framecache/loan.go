@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/frames/sharedmem"
 )
 
 // Loan is a frame that the agent has pinned on behalf of a reader. It lasts until End (but see

@@ -8,9 +8,9 @@ import (
 
 	"github.com/framedb/framedb/actors/framecache/arena"
 	"github.com/framedb/framedb/client/frames"
-	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/groupstore"
+	"github.com/framedb/framedb/internal/frames/sharedmem"
 )
 
 // LocalSources connects a Store to the local sources of its node.

@@ -3,8 +3,8 @@ package framecache
 import (
 	"testing"
 
-	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/frames/sharedmem"
 )
 
 // spillCounter makes every source local.

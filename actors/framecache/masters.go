@@ -5,9 +5,9 @@ import (
 	"log/slog"
 
 	"github.com/framedb/framedb/client/frames"
-	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/clusterpool"
+	"github.com/framedb/framedb/internal/replication/sentinel"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

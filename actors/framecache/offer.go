@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/frames/sharedmem"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/framedb/framedb/client/sharedmem"
+	"github.com/framedb/framedb/internal/frames/sharedmem"
 )
 
 // errRevoked closes a connection whose token was revoked.

@@ -9,9 +9,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/disk/socketfile"
+	"github.com/framedb/framedb/internal/frames/sharedmem"
 )
 
 // Admit decides whether a program may read frames, and whether it may also offer them. The

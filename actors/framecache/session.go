@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/actors/framecache/arena"
-	"github.com/framedb/framedb/client/tracking"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/frames/tracking"
 	"github.com/framedb/framedb/internal/retry"
 )
 

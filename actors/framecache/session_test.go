@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/framedb/framedb/client/tracking"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/frames/tracking"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )

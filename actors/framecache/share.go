@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/frames"
-	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/frames/sharedmem"
 )
 
 // Offered is a frame that the agent itself is about to store in Redis.

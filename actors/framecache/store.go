@@ -18,10 +18,10 @@ import (
 
 	"github.com/framedb/framedb/actors/framecache/arena"
 	"github.com/framedb/framedb/actors/internal/job"
-	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/internal/crashlog"
+	"github.com/framedb/framedb/internal/frames/sharedmem"
 )
 
 // Masters finds the current master of a cluster.

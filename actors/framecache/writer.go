@@ -6,7 +6,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/framedb/framedb/client/sharedmem"
+	"github.com/framedb/framedb/internal/frames/sharedmem"
 )
 
 // errReadOnly ends the connection of a program that offers frames without the

@@ -13,9 +13,9 @@ import (
 	"github.com/framedb/framedb/actors/ingest/watch"
 	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/ingest"
-	"github.com/framedb/framedb/client/ingest/images"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/images"
 	"github.com/framedb/framedb/internal/video/demand"
 )
 

@@ -16,8 +16,8 @@ import (
 
 	"github.com/framedb/framedb/actors/ingest/watch"
 	"github.com/framedb/framedb/client/ingest"
-	"github.com/framedb/framedb/client/ingest/images"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/images"
 )
 
 // fileBatch holds the frames of several files that are ingested together.

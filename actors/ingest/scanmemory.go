@@ -3,7 +3,7 @@ package ingest
 import (
 	"context"
 
-	"github.com/framedb/framedb/client/ingest/images"
+	"github.com/framedb/framedb/internal/images"
 )
 
 // scanMemory allocates the buffers of one images.Scanner from the budget.

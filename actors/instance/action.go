@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/replication/sentinel"
 )
 
 // Action is one step of a plan.

@@ -11,10 +11,10 @@ import (
 
 	"github.com/framedb/framedb/actors/round"
 	"github.com/framedb/framedb/actors/sweep"
-	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/internal/fleet/placement"
+	"github.com/framedb/framedb/internal/replication/sentinel"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

@@ -9,10 +9,10 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/redismaster"
 	"github.com/framedb/framedb/internal/peers/serverid"
+	"github.com/framedb/framedb/internal/replication/redisdial"
 )
 
 // queryTimeout bounds one dial and one reply. It is ample for a healthy member, and short

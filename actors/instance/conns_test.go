@@ -6,8 +6,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/internal/peers/serverid"
+	"github.com/framedb/framedb/internal/replication/redisdial"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 

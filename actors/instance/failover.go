@@ -3,9 +3,9 @@ package instance
 import (
 	"slices"
 
-	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/replication/newest"
+	"github.com/framedb/framedb/internal/replication/sentinel"
 )
 
 // failover plans a failover if one is due and reports whether it did. A failover is due if

@@ -3,8 +3,8 @@ package instance
 import (
 	"testing"
 
-	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/replication/sentinel"
 )
 
 // awaitingPromotion makes Sentinel 0 wait for the promotion of member 1.

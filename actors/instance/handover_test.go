@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/replication/sentinel"
 )
 
 // requestHandover asks for another master; from is empty unless the request was accepted in

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/internal/replication/sentinel"
 )
 
 // Observation is a snapshot of a cluster. Each failed query is recorded as an error, so

@@ -11,10 +11,10 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/actors/internal/job"
-	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/redisconf"
 	"github.com/framedb/framedb/internal/replication/newest"
+	"github.com/framedb/framedb/internal/replication/sentinel"
 )
 
 // observe queries the driver and then all running servers in parallel. Querying the

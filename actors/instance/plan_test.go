@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/internal/replication/sentinel"
 )
 
 var (

@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/replication/sentinel"
 )
 
 // infoPeriod is how often Sentinels read INFO to learn the replicas and their offsets.

@@ -3,7 +3,7 @@ package instance
 import (
 	"testing"
 
-	"github.com/framedb/framedb/client/sentinel"
+	"github.com/framedb/framedb/internal/replication/sentinel"
 )
 
 func TestPlanRemovesSurplusMembers(t *testing.T) {

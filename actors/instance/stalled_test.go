@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/replication/sentinel"
 )
 
 func TestStalledSentinelsRestartOneAtATime(t *testing.T) {

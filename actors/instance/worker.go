@@ -11,9 +11,9 @@ import (
 
 	"github.com/framedb/framedb/actors/groups"
 	"github.com/framedb/framedb/actors/round"
-	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/feature"
+	"github.com/framedb/framedb/internal/replication/sentinel"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

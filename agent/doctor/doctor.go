@@ -7,7 +7,7 @@ import (
 	"log/slog"
 
 	"github.com/framedb/framedb/client"
-	"github.com/framedb/framedb/client/certs"
+	"github.com/framedb/framedb/internal/peers/certs"
 )
 
 // Verdict is the result of one check.

@@ -15,13 +15,13 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/framedb/framedb/client"
-	"github.com/framedb/framedb/client/certs"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/cluster"
 	"github.com/framedb/framedb/deploy/kubernetes"
 	"github.com/framedb/framedb/deploy/process"
 	"github.com/framedb/framedb/deploy/sockets"
 	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/peers/certs"
 	"github.com/framedb/framedb/internal/video"
 )
 

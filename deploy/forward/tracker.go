@@ -12,9 +12,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/framedb/framedb/client/redisdial"
-	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/replication/redisdial"
+	"github.com/framedb/framedb/internal/replication/sentinel"
 )
 
 // checkInterval bounds how long connections stay with a master that Sentinel has

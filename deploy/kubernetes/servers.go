@@ -13,12 +13,12 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
 
-	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/redisacl"
 	"github.com/framedb/framedb/internal/peers/serverid"
 	"github.com/framedb/framedb/internal/replication/newest"
+	"github.com/framedb/framedb/internal/replication/redisdial"
 )
 
 // queryTimeout limits one query to one server. A healthy server needs far less.

@@ -6,10 +6,10 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/redisconf"
+	"github.com/framedb/framedb/internal/replication/redisdial"
 )
 
 // bundle is the PEM file of a cluster's servers. It is a key of the cluster's Secret, which

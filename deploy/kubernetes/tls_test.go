@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/framedb/framedb/client/certs"
-	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/peers/certs"
+	"github.com/framedb/framedb/internal/replication/redisdial"
 	"github.com/framedb/framedb/internal/testkit/certstest"
 	"github.com/framedb/framedb/internal/testkit/proctest"
 )

@@ -15,9 +15,9 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/internal/replication/sentinel"
 )
 
 // Driver runs clusters on this machine.

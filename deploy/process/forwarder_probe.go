@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/replication/redisdial"
 )
 
 const (

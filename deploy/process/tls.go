@@ -6,10 +6,10 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/redisconf"
+	"github.com/framedb/framedb/internal/replication/redisdial"
 )
 
 // tlsDir is the directory below Config.Dir that holds the servers' current PEM file.

@@ -17,7 +17,7 @@ var (
 	// basics belong to no subject.
 	basics = []string{
 		"internal/disk", "internal/peers", "internal/replication", "internal/text",
-		"internal/buffers", "internal/crashlog", "internal/feature", "internal/findings", "internal/personal",
+		"internal/buffers", "internal/crashlog", "internal/feature", "internal/findings", "internal/images", "internal/personal",
 		"internal/predictions", "internal/retry", "internal/samedb",
 	}
 	testFolders = []string{"internal/archtest", "internal/bench", "internal/dev", "internal/soak", "internal/systemtest", "internal/testkit"}
@@ -41,6 +41,9 @@ var carried = []string{
 	"internal/jobs/jobwire", "internal/jobs/rate",
 	"internal/buffers", "internal/feature", "internal/peers/clocks", "internal/peers/deadpeer", "internal/personal", "internal/peers/reach", "internal/peers/serverid", "internal/retry", "internal/text/textfile",
 	"internal/replication/replicawait", "internal/text/units",
+	"internal/peers/certs", "internal/peers/token", "internal/replication/redisdial", "internal/replication/sentinel",
+	"internal/storage/redisstore", "internal/storage/reststore",
+	"internal/frames/sharedmem", "internal/frames/tracking", "internal/images",
 }
 
 // layer lists the FrameDB packages that a directory tree may import, besides itself.
@@ -50,19 +53,26 @@ type layer struct {
 	reason  string
 }
 
+// dialing lists the packages with which anyone reaches Redis or an agent.
+var dialing = []string{"internal/peers/certs", "internal/peers/token", "internal/replication/redisdial", "internal/replication/sentinel"}
+
+func dialingAnd(folders ...string) []string { return slices.Concat(dialing, folders) }
+
 func basicsAnd(folders ...string) []string { return slices.Concat(basics, folders) }
 
 // layers has a rule for each directory tree. The first match applies.
 var layers = []layer{
 	{"client/wire", nil, "everyone imports it"},
 	{"client", carried, "a program that uses FrameDB must not carry the agent"},
-	{"deploy", []string{"client", "internal/replication/appendonly", "internal/disk/atomicfile", "internal/replication/newest", "internal/peers/serverid", "internal/storage/galera", "internal/storage/sqlstore", "internal/storage/startfault", "internal/storage/tikv"},
+	{"deploy", dialingAnd("client", "internal/replication/appendonly", "internal/disk/atomicfile", "internal/replication/newest", "internal/peers/serverid", "internal/storage/galera", "internal/storage/sqlstore", "internal/storage/startfault", "internal/storage/tikv"),
 		"drivers know nothing of who decides"},
 	{"internal/replication/newest", []string{"client/wire", "deploy", "internal/replication/appendonly"}, "it chooses a master from what the drivers tell it"},
 	{"raftstore/state", []string{"client/wire"}, "Apply is a pure function of the log"},
 	{"raftstore", []string{"client/wire", "internal/disk/atomicfile", "internal/peers/raftterm"}, "it replicates commands, whatever they mean"},
 	{"cluster", []string{"client/wire"}, "gossip knows who is alive and nothing else"},
 
+	{"internal/replication/sentinel", basicsAnd("client/wire", "internal/frames/resp"), "it only asks Sentinels"},
+	{"internal/storage/redisstore", basicsAnd("client", "internal/storage", "internal/frames/redismaster"), "it keeps objects in a cluster's master"},
 	{"internal/storage", basicsAnd("client", "raftstore/state"), "it keeps objects, whatever they mean"},
 	{"internal/video", basicsAnd("client"), "it decodes and records video, wherever the frames go"},
 	{"internal/jobs/schedule", []string{"client/objects", "client/wire"}, "it only decides, from what it is told"},
@@ -82,16 +92,16 @@ var layers = []layer{
 		"it decides where the others run, so none of them imports it"},
 	{agentParts, slices.Concat(subjects, []string{"client/wire", "internal/peers/peerauth"}), "it only names what the agent hands over"},
 
-	{"internal/testkit/agenttest", []string{"agent/cli", "client", "internal/storage/sqlstore", "internal/testkit"},
+	{"internal/testkit/agenttest", dialingAnd("agent/cli", "client", "internal/storage/sqlstore", "internal/testkit"),
 		"it runs the framedb command in tests, also in those of package agent"},
 	{"internal/testkit/runtest",
 		[]string{"actors/groups", "actors/ingest", "client", "httpapi", "internal/frames", "internal/testkit", "raftstore/state"},
 		"it serves runs in the tests of the client, which must not carry the drivers"},
-	{"internal/testkit", []string{"client", "httpapi", agentParts, "internal/feature", "internal/jobs/jobwire", "internal/peers/serverid", "internal/storage", "raftstore"},
+	{"internal/testkit", dialingAnd("client", "httpapi", agentParts, "internal/feature", "internal/jobs/jobwire", "internal/peers/serverid", "internal/storage", "raftstore"),
 		"only tests import it"},
 	{"internal/bench",
-		[]string{"client", "internal/disk", "internal/storage/pool", "internal/storage/sqlstore", "internal/testkit/s3test",
-			"internal/testkit/videotest", "internal/video"},
+		dialingAnd("client", "internal/disk", "internal/storage/pool", "internal/storage/sqlstore", "internal/testkit/s3test",
+			"internal/testkit/videotest", "internal/video"),
 		"it measures what a user's program sees"},
 
 	{"actors",
@@ -104,7 +114,7 @@ var layers = []layer{
 	{"agent/cli",
 		basicsAnd("agent/demo", "client", "internal/storage/objectdir", "internal/storage/objecttar", "internal/video",
 			"internal/storage/objectstream", "internal/jobs/jobexec", "internal/jobs/jobwire", "internal/jobs/resultcsv",
-			"internal/storage/caller", "internal/storage/keyloan", "internal/storage/s3url",
+			"internal/storage/caller", "internal/storage/keyloan", "internal/storage/reststore", "internal/storage/s3url",
 			"internal/storage/backup", "internal/storage/bodies", "internal/frames", "internal/fleet"),
 		"it is a client like any other and works from any machine"},
 	{"agent/demo", []string{"client", "internal/frames/metadata", "internal/video"}, "it shows what a user's program can do"},

@@ -8,8 +8,8 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/frames"
-	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/replication/redisdial"
 )
 
 // measureTLS compares a cluster with TLS and one without, over TCP.

@@ -17,8 +17,8 @@ import (
 
 	"github.com/icholy/digest"
 
-	"github.com/framedb/framedb/client/ingest/images"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/images"
 	"github.com/framedb/framedb/internal/retry"
 )
 

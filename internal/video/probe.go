@@ -19,8 +19,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/framedb/framedb/client/ingest/images"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/images"
 )
 
 // containers are the formats that a file may have. Playlists are not among them, because they

@@ -7,7 +7,7 @@ import (
 	"maps"
 	"math/rand/v2"
 
-	"github.com/framedb/framedb/client/sharedmem"
+	"github.com/framedb/framedb/internal/frames/sharedmem"
 )
 
 const (

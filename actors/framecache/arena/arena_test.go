@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 	"pgregory.net/rapid"
 
-	"github.com/framedb/framedb/client/sharedmem"
+	"github.com/framedb/framedb/internal/frames/sharedmem"
 )
 
 // unmapped is a segment without memory, for tests of the allocator alone.

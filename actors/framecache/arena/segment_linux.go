@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/framedb/framedb/client/sharedmem"
+	"github.com/framedb/framedb/internal/frames/sharedmem"
 )
 
 // seals keep readers from writing to the file, from mapping it writable and from resizing

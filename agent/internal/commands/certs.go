@@ -23,9 +23,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/agent/internal/config"
-	"github.com/framedb/framedb/client/certs"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/disk/destination"
+	"github.com/framedb/framedb/internal/peers/certs"
 )
 
 const (

@@ -16,8 +16,8 @@ import (
 	"github.com/framedb/framedb/agent/doctor"
 	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/client"
-	"github.com/framedb/framedb/client/certs"
 	"github.com/framedb/framedb/deploy/kubernetes"
+	"github.com/framedb/framedb/internal/peers/certs"
 )
 
 // Doctor is `framedb doctor`. It is here and not with the rest of the

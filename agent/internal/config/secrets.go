@@ -9,11 +9,11 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/agent/internal/datadir"
-	"github.com/framedb/framedb/client/certs"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/kubernetes"
 	"github.com/framedb/framedb/deploy/redisacl"
 	"github.com/framedb/framedb/deploy/redisconf"
+	"github.com/framedb/framedb/internal/peers/certs"
 	"github.com/framedb/framedb/internal/peers/peerauth"
 	"github.com/framedb/framedb/internal/text/shell"
 	"github.com/framedb/framedb/internal/text/textfile"

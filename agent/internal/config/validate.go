@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/agent/internal/datadir"
-	"github.com/framedb/framedb/client/certs"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/internal/peers/certs"
 	"github.com/framedb/framedb/internal/video"
 )
 

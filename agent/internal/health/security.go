@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/framedb/framedb/agent/internal/config"
-	"github.com/framedb/framedb/client/certs"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/peers/certs"
 	"github.com/framedb/framedb/internal/text/shell"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/actors/framecache"
-	"github.com/framedb/framedb/client/sharedmem"
+	"github.com/framedb/framedb/internal/frames/sharedmem"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 

@@ -9,8 +9,8 @@ import (
 	"github.com/framedb/framedb/actors/framecache"
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/frames"
-	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/frames/sharedmem"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/tiertest"
 )

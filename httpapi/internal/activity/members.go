@@ -9,10 +9,10 @@ import (
 	"github.com/redis/go-redis/v9"
 	"golang.org/x/sync/singleflight"
 
-	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/redismaster"
 	"github.com/framedb/framedb/internal/peers/serverid"
+	"github.com/framedb/framedb/internal/replication/redisdial"
 )
 
 // MemberUse is what one Redis of a cluster says about itself.

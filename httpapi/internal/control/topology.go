@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/replication/sentinel"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

@@ -17,10 +17,10 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/framedb/framedb/client/ingest"
-	"github.com/framedb/framedb/client/ingest/images"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/images"
 )
 
 const (

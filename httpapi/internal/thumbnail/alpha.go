@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/image/bmp"
 
-	"github.com/framedb/framedb/client/ingest/images"
+	"github.com/framedb/framedb/internal/images"
 )
 
 // mayHaveAlpha reports whether the format of an object may have transparent pixels.

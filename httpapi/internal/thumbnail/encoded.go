@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/image/bmp"
 
-	"github.com/framedb/framedb/client/ingest/images"
+	"github.com/framedb/framedb/internal/images"
 )
 
 // openEncoded prepares a picture that has a header. Each format states the memory that its

@@ -10,7 +10,7 @@ import (
 	"io"
 	"iter"
 
-	"github.com/framedb/framedb/client/ingest/images"
+	"github.com/framedb/framedb/internal/images"
 )
 
 // Markers of JPEG.

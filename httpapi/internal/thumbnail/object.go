@@ -7,8 +7,8 @@ import (
 	"image"
 	"time"
 
-	"github.com/framedb/framedb/client/ingest/images"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/images"
 	"github.com/framedb/framedb/internal/video"
 )
 

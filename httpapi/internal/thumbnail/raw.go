@@ -7,7 +7,7 @@ import (
 	"image/color"
 	"strings"
 
-	"github.com/framedb/framedb/client/ingest/images"
+	"github.com/framedb/framedb/internal/images"
 )
 
 // layout is a format of raw pixels without padding.

@@ -3,7 +3,7 @@ package thumbnail
 import (
 	"image"
 
-	"github.com/framedb/framedb/client/ingest/images"
+	"github.com/framedb/framedb/internal/images"
 )
 
 // shrink turns a picture upright and scales it down with a box filter, to at most width and

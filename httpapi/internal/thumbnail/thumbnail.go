@@ -9,9 +9,9 @@ import (
 	"image/jpeg"
 	"time"
 
-	"github.com/framedb/framedb/client/ingest/images"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/images"
 )
 
 // The default and the largest width that a request may ask for.

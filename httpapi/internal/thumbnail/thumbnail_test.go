@@ -19,15 +19,15 @@ import (
 	"golang.org/x/image/bmp"
 	"pgregory.net/rapid"
 
-	"github.com/framedb/framedb/client/ingest/images"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/images"
 )
 
 // The colors of every format are checked in client/python/tests/test_pictures.py, against
 // other decoders.
 
 func sample(t testing.TB, name string) []byte {
-	data, err := os.ReadFile(filepath.Join("../../../client/ingest/images/testdata", name))
+	data, err := os.ReadFile(filepath.Join("../../../internal/images/testdata", name))
 	if err != nil {
 		t.Fatal(err)
 	}

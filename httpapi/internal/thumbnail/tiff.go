@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/image/tiff"
 
-	"github.com/framedb/framedb/client/ingest/images"
+	"github.com/framedb/framedb/internal/images"
 )
 
 // Tags of TIFF.

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/image/vp8l"
 	"golang.org/x/image/webp"
 
-	"github.com/framedb/framedb/client/ingest/images"
+	"github.com/framedb/framedb/internal/images"
 )
 
 // openWebP prepares the first picture of a WebP; a lossy one loses its alpha. Package webp

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/ingest"
-	"github.com/framedb/framedb/client/ingest/images"
+	"github.com/framedb/framedb/internal/images"
 	"github.com/framedb/framedb/internal/storage/objectdir"
 	"github.com/framedb/framedb/internal/video"
 )

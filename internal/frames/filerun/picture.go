@@ -2,8 +2,8 @@ package filerun
 
 import (
 	"github.com/framedb/framedb/client/ingest"
-	"github.com/framedb/framedb/client/ingest/images"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/images"
 )
 
 // PictureOf returns the content of the file name as one size of a frame. If size is empty, data

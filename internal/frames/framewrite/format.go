@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/framedb/framedb/client/ingest/images"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/images"
 )
 
 // A format that the data cannot reveal is recorded as the expiry time of the data key:

@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 
-	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/redismaster"
+	"github.com/framedb/framedb/internal/frames/sharedmem"
 )
 
 // A Sharer offers a frame to the shared memory of this node, before the frame is stored. It may

@@ -11,9 +11,9 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/framedb/framedb/client/redisdial"
-	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/replication/redisdial"
+	"github.com/framedb/framedb/internal/replication/sentinel"
 )
 
 // Defaults of Config.

@@ -5,8 +5,8 @@ import (
 	"net"
 	"time"
 
-	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/replication/sentinel"
 )
 
 // Directory knows the current state of clusters.

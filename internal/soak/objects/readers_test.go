@@ -13,11 +13,11 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/client/objects/reststore"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/backup"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/objecttar"
+	"github.com/framedb/framedb/internal/storage/reststore"
 )
 
 // reader asks for one kind of answer, and checks it against the history.

@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/framedb/framedb/client/token"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/peers/token"
 	"github.com/framedb/framedb/internal/storage/caller"
 )
 

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/framedb/framedb/client/frames"
-	"github.com/framedb/framedb/client/objects/redisstore"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/redisstore"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
 )
 

@@ -8,9 +8,9 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/client/redisdial"
-	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/replication/redisdial"
+	"github.com/framedb/framedb/internal/replication/sentinel"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/sqlconn"
 	"github.com/framedb/framedb/internal/storage/sqlstore"

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/framedb/framedb/client/sharedmem"
+	"github.com/framedb/framedb/internal/frames/sharedmem"
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 )
 

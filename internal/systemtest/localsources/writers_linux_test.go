@@ -14,10 +14,10 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/ingest"
-	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/framewrite"
 	"github.com/framedb/framedb/internal/frames/redismaster"
+	"github.com/framedb/framedb/internal/frames/sharedmem"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 

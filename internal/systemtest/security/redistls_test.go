@@ -15,8 +15,8 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/frames"
-	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/replication/redisdial"
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/certstest"
 	"github.com/framedb/framedb/internal/testkit/polltest"

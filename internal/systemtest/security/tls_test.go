@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client"
-	"github.com/framedb/framedb/client/certs"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/peers/certs"
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/certstest"
 	"github.com/framedb/framedb/internal/testkit/polltest"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/framedb/framedb/client/certs"
+	"github.com/framedb/framedb/internal/peers/certs"
 )
 
 // Must fails the test if err is not nil.

@@ -7,10 +7,10 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/framedb/framedb/client/objects/reststore"
-	"github.com/framedb/framedb/client/token"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/peers/token"
 	"github.com/framedb/framedb/internal/storage/localconn"
+	"github.com/framedb/framedb/internal/storage/reststore"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 

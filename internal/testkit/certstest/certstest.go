@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/framedb/framedb/client/certs"
+	"github.com/framedb/framedb/internal/peers/certs"
 )
 
 // Authority is a certificate authority.

@@ -5,9 +5,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/framedb/framedb/client/ingest/images"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/groupstore"
+	"github.com/framedb/framedb/internal/images"
 )
 
 // Dimensions parses a size of the form "<W>x<H>". It returns zeros for any other name.

@@ -10,11 +10,11 @@ import (
 	"github.com/framedb/framedb/agent/cli/internal/command"
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/frames"
-	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/framewrite"
 	"github.com/framedb/framedb/internal/frames/metadata"
 	"github.com/framedb/framedb/internal/frames/redismaster"
+	"github.com/framedb/framedb/internal/frames/sharedmem"
 	"github.com/framedb/framedb/internal/peers/reach"
 )
 

@@ -17,8 +17,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/client"
-	"github.com/framedb/framedb/client/token"
 	"github.com/framedb/framedb/internal/disk/destination"
+	"github.com/framedb/framedb/internal/peers/token"
 	"github.com/framedb/framedb/internal/text/agentaddr"
 	"github.com/framedb/framedb/internal/text/shell"
 )

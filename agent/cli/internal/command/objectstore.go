@@ -6,10 +6,10 @@ import (
 	"net/http"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/client/objects/reststore"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/peers/reach"
+	"github.com/framedb/framedb/internal/storage/reststore"
 )
 
 // ObjectStore gives access to the objects of one instance.

@@ -1,4 +1,4 @@
-"""What the header of a picture says. The formats and rules are those of the Go package client/ingest/images."""
+"""What the header of a picture says. The formats and rules are those of the Go package internal/images."""
 
 from __future__ import annotations
 

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"testing/iotest"
 
-	"github.com/framedb/framedb/client/ingest/images"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/images"
 	"github.com/framedb/framedb/internal/testkit/picturetest"
 	"github.com/framedb/framedb/internal/testkit/tiertest"
 )

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/framedb/framedb/client/certs"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/peers/certs"
 	"github.com/framedb/framedb/internal/testkit/certstest"
 )
 

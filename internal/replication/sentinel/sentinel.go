@@ -14,9 +14,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/resp"
+	"github.com/framedb/framedb/internal/replication/redisdial"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/client/objects/redisstore"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/redisstore"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 

@@ -15,8 +15,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/framedb/framedb/client/certs"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/peers/certs"
 )
 
 // handshakeTimeout bounds a handshake, which a plaintext Redis never answers.

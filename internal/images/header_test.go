@@ -8,7 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/framedb/framedb/client/ingest/images"
+	"github.com/framedb/framedb/internal/images"
 )
 
 // exifWith returns EXIF data whose first directory has a make and an orientation.

@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/resp"
 	"github.com/framedb/framedb/internal/peers/serverid"
+	"github.com/framedb/framedb/internal/replication/redisdial"
 )
 
 // idleAfter is how long an unused connection stays open. A shorter time causes more dials;

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/framedb/framedb/client/tracking"
+	"github.com/framedb/framedb/internal/frames/tracking"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 

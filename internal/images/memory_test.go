@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/framedb/framedb/client/ingest/images"
+	"github.com/framedb/framedb/internal/images"
 	"github.com/framedb/framedb/internal/testkit/picturetest"
 )
 

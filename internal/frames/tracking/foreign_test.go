@@ -4,8 +4,8 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/framedb/framedb/client/tracking"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/frames/tracking"
 	"github.com/framedb/framedb/internal/peers/serverid"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
