@@ -126,7 +126,7 @@ func (b *Backend) isCommitted(ctx context.Context, tx *sql.Tx, rows []*insertion
 	}
 
 	for _, row := range rows {
-		if err := b.checkNotDeleted(ctx, tx, row.key, began); err != nil {
+		if err := b.checkNotDeleted(ctx, tx, row.key, row.meta, began); err != nil {
 			return false, err
 		}
 	}

@@ -23,6 +23,7 @@ const clockTTL = time.Second
 // stamp gives an object its times.
 func (c *clock) stamp(m *meta, now int64, ttl time.Duration) {
 	m.stamp(now, ttl)
+	m.attempts = append(m.attempts, now)
 
 	for {
 		latest := c.stamped.Load()

@@ -49,7 +49,7 @@ func (b *Backend) commit(ctx context.Context, key objects.Key, m *meta, opts obj
 		case uncertain && h.version != before:
 			return wire.Errorf(wire.CodeOutcomeUnknown, "put %q: another writer changed the object meanwhile", key)
 		case uncertain && h.version == (version{}):
-			if err := b.checkNotDeleted(ctx, tx, key, began); err != nil {
+			if err := b.checkNotDeleted(ctx, tx, key, m, began); err != nil {
 				return err
 			}
 		}
@@ -93,6 +93,8 @@ func (h *lockedKey) replace(ctx context.Context, m *meta, opts objects.PutOption
 	h.b.clock.stamp(m, h.now, opts.TTL)
 	if h.exists() && !h.damaged && !h.expired(h.now) {
 		m.created = h.created
+	} else if err := h.leaveTrace(ctx); err != nil {
+		return err
 	}
 	if err := store(ctx, h.tx); err != nil {
 		return err
@@ -236,10 +238,8 @@ func (h *lockedKey) dropMeta(ctx context.Context) error {
 	if _, err := h.tx.StmtContext(ctx, h.b.stmt.dropMeta).ExecContext(ctx, []byte(h.key)); err != nil {
 		return err
 	}
-	if h.exists() || h.damaged {
-		if err := h.b.leaveTraces(ctx, h.tx, h.now, h.key); err != nil {
-			return err
-		}
+	if err := h.leaveTrace(ctx); err != nil {
+		return err
 	}
 	return h.b.account(ctx, h.tx, -h.size)
 }

@@ -39,6 +39,7 @@ type meta struct {
 	swap        swap
 	present     time.Time
 	fixedExpiry time.Time // replaces the TTL
+	attempts    []int64   // the time of creation in each attempt; see traces.go
 }
 
 func (m *meta) exists() bool { return m.version != version{} }

@@ -171,10 +171,10 @@ func (b *Backend) expireIn(ctx context.Context, tx *sql.Tx, keys []string, until
 		return nil, err
 	}
 	var dropMetas, dropRows []any
-	var dropped []objects.Key
+	var traces [][]byte
 	var freed int64
 	for _, m := range metas {
-		dropped = append(dropped, objects.Key(m.key))
+		traces = append(traces, b.traceOf(objects.Key(m.key), m.created))
 		freed += m.size
 		h := lockedKey{b: b, tx: tx, key: objects.Key(m.key), now: now, meta: m.meta}
 		if err := h.retireParts(ctx); err != nil {
@@ -194,7 +194,7 @@ func (b *Backend) expireIn(ctx context.Context, tx *sql.Tx, keys []string, until
 	if _, err = tx.ExecContext(ctx, b.sql("DELETE FROM framedb_objects WHERE k "+inList(dropMetas)), dropMetas...); err != nil {
 		return nil, err
 	}
-	if err := b.leaveTraces(ctx, tx, now, dropped...); err != nil {
+	if err := b.leaveTraces(ctx, tx, now, traces...); err != nil {
 		return nil, err
 	}
 	return metas, b.account(ctx, tx, -freed)

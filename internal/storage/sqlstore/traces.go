@@ -3,6 +3,7 @@ package sqlstore
 import (
 	"context"
 	"database/sql"
+	"fmt"
 	"strings"
 	"time"
 
@@ -12,7 +13,8 @@ import (
 
 // A put that has lost the answer to its COMMIT may find its key unused. Either the commit has failed, or
 // the object was deleted since. So each deletion leaves a trace: a row of framedb_uploads with dead = 2,
-// which has a hash of the key in place of a version.
+// which has a hash in place of a version. The hash is of the key and of the time at which the object was
+// created, which a replacement keeps. So the put finds the end of its own object, and no earlier one.
 
 const (
 	// traceLife is the age at which the sweep deletes a trace.
@@ -23,23 +25,31 @@ const (
 	sweepTraces = 256
 )
 
-func (b *Backend) traceOf(key objects.Key) []byte {
-	sum := objects.SumOf([]byte(b.tables.metadata + "/" + string(key)))
+// traceOf takes 0 for the time of an object whose metadata cannot be read.
+func (b *Backend) traceOf(key objects.Key, created int64) []byte {
+	sum := objects.SumOf(fmt.Appendf(nil, "%s/%d/%s", b.tables.metadata, created, key))
 	return sum[:]
 }
 
-// leaveTraces belongs into each transaction that deletes objects.
-func (b *Backend) leaveTraces(ctx context.Context, tx *sql.Tx, now int64, keys ...objects.Key) error {
+// leaveTrace belongs into each transaction that deletes the object, or drops the time of its creation.
+func (h *lockedKey) leaveTrace(ctx context.Context) error {
+	if !h.exists() && !h.damaged {
+		return nil
+	}
+	return h.b.leaveTraces(ctx, h.tx, h.now, h.b.traceOf(h.key, h.created))
+}
+
+func (b *Backend) leaveTraces(ctx context.Context, tx *sql.Tx, now int64, traces ...[]byte) error {
 	var args []any
-	for _, key := range keys {
-		args = append(args, b.traceOf(key), now)
+	for _, trace := range traces {
+		args = append(args, trace, now)
 	}
 
-	if len(keys) == 1 {
+	if len(traces) == 1 {
 		_, err := tx.StmtContext(ctx, b.stmt.trace).ExecContext(ctx, args...)
 		return err
 	}
-	_, err := tx.ExecContext(ctx, b.insertTraces(len(keys)), args...)
+	_, err := tx.ExecContext(ctx, b.insertTraces(len(traces)), args...)
 	return err
 }
 
@@ -50,10 +60,15 @@ func (b *Backend) insertTraces(n int) string {
 
 // checkNotDeleted returns ErrOutcomeUnknown if a put that began at some time may have stored an object
 // that is gone again. The transaction must have locked the key.
-func (b *Backend) checkNotDeleted(ctx context.Context, tx *sql.Tx, key objects.Key, began time.Time) error {
+func (b *Backend) checkNotDeleted(ctx context.Context, tx *sql.Tx, key objects.Key, m *meta, began time.Time) error {
+	possible := []any{b.traceOf(key, 0)}
+	for _, created := range m.attempts {
+		possible = append(possible, b.traceOf(key, created))
+	}
+
 	var traces int
-	query := "SELECT COUNT(*) FROM framedb_uploads WHERE version = ?" + b.dialect.forUpdate
-	if err := tx.QueryRowContext(ctx, query, b.traceOf(key)).Scan(&traces); err != nil {
+	query := "SELECT COUNT(*) FROM framedb_uploads WHERE version " + inList(possible) + b.dialect.forUpdate
+	if err := tx.QueryRowContext(ctx, query, possible...).Scan(&traces); err != nil {
 		return err
 	}
 

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/go-sql-driver/mysql"
+
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/bodies"
@@ -83,5 +85,61 @@ func TestPutThatLostItsAnswerBringsNoDeletedObjectBack(t *testing.T) {
 	_, err := consumer.Sweep(ctx, objects.SweepAges{})
 	if left := number(t, db, "SELECT COUNT(*) FROM framedb_uploads"); left != 0 || err != nil {
 		t.Errorf("got %d traces and %v after two minutes, want none", left, err)
+	}
+}
+
+func TestPutThatLostItsAnswerBringsNoObjectBackAfterItsExpiry(t *testing.T) {
+	t.Parallel()
+	ctx, dsn := t.Context(), mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0").Database()
+	f := newFaulty(t, dsn)
+	producer, consumer := objects.New(open(t, dsn, sqlstore.Config{Connector: f})), objects.New(open(t, dsn, sqlstore.Config{}))
+
+	f.loseNextCommit(func() {
+		polltest.Until(t, "the object expires", polltest.Holds(func() bool {
+			exists, err := consumer.Exists(ctx, "task")
+			return err == nil && !exists
+		}))
+		mustPut(t, consumer, "task", 1, objects.PutOptions{})
+		wantSuccess(t, consumer.Delete(ctx, "task", objects.Condition{}))
+	})
+
+	_, err := producer.Put(ctx, "task", strings.NewReader("a task"), objects.PutOptions{TTL: time.Millisecond})
+	if !errors.Is(err, wire.ErrOutcomeUnknown) {
+		t.Errorf("got %v, want an unknown outcome", err)
+	}
+}
+
+func TestEarlierDeletionFailsNoPutWhoseCommitBreaks(t *testing.T) {
+	t.Parallel()
+	ctx, dsn := t.Context(), mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0").Database()
+	f := newFaulty(t, dsn)
+	store, db := objects.New(open(t, dsn, sqlstore.Config{Connector: f})), plain(t, dsn)
+
+	// After a replacement, a put does not try to insert.
+	for _, puts := range []int{1, 2} {
+		var earlier objects.Info
+		for range puts {
+			var err error
+			earlier, err = store.Put(ctx, "task", strings.NewReader("done"), objects.PutOptions{})
+			wantSuccess(t, err)
+		}
+		wantSuccess(t, store.Delete(ctx, "task", objects.Condition{}))
+		polltest.Until(t, "the server's clock has moved on", polltest.Holds(func() bool {
+			return int64(number(t, db, "SELECT FLOOR(UNIX_TIMESTAMP(NOW(3)) * 1000)")) > earlier.Created.Add(time.Second).UnixMilli()
+		}))
+
+		f.set(func(f *faulty) {
+			f.before = func(o op) error {
+				if o.kind != "commit" {
+					return nil
+				}
+				f.set(func(f *faulty) { f.before = nil })
+				return mysql.ErrInvalidConn
+			}
+		})
+		if _, err := store.Put(ctx, "task", strings.NewReader("again"), objects.PutOptions{}); err != nil {
+			t.Errorf("after %d puts and a deletion: %v", puts, err)
+		}
+		wantSuccess(t, store.Delete(ctx, "task", objects.Condition{}))
 	}
 }
