@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"maps"
 	"sync"
 	"time"
 
@@ -13,21 +14,41 @@ import (
 // timeout for the connection and one for the message.
 const heartbeatFailureDelay = 2 * transportTimeout
 
+// maxSilence is how long heartbeats may miss an agent that gossip sees before it is reported. By then,
+// gossip has noticed the death of an agent.
+const maxSilence = 20 * time.Second
+
+// Unreached returns the agents that gossip sees but this leader's heartbeats do not reach, and for how
+// long that has been so. The result is empty on a follower.
+func (s *Store) Unreached() map[wire.NodeName]time.Duration {
+	if !s.isLeader() {
+		return nil
+	}
+	return s.heartbeats.silentFor(maxSilence)
+}
+
 // heartbeats tracks which servers the leader's heartbeats fail to reach. Gossip may see an agent
 // whose Raft port is unreachable, and miss one whose port works.
 type heartbeats struct {
 	failureDelay time.Duration // heartbeatFailureDelay
+	gossipSees   func(wire.NodeName) bool
 
-	mu    sync.Mutex
-	names map[wire.NodeName]bool // guarded by mu
-	since time.Time              // guarded by mu: when this node began to lead
+	mu     sync.Mutex
+	names  map[wire.NodeName]bool      // guarded by mu
+	silent map[wire.NodeName]time.Time // guarded by mu: since when they fail although gossip sees the agent
+	since  time.Time                   // guarded by mu: when this node began to lead
 }
 
-func newHeartbeats(failureDelay time.Duration) *heartbeats {
-	return &heartbeats{failureDelay: failureDelay, names: map[wire.NodeName]bool{}}
+func newHeartbeats(failureDelay time.Duration, gossipSees func(wire.NodeName) bool) *heartbeats {
+	return &heartbeats{
+		failureDelay: failureDelay, gossipSees: gossipSees,
+		names: map[wire.NodeName]bool{}, silent: map[wire.NodeName]time.Time{},
+	}
 }
 
 func (h *heartbeats) set(name wire.NodeName, failing bool) {
+	isSilent := failing && h.gossipSees(name)
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if failing {
@@ -35,6 +56,26 @@ func (h *heartbeats) set(name wire.NodeName, failing bool) {
 	} else {
 		delete(h.names, name)
 	}
+
+	if !isSilent {
+		delete(h.silent, name)
+	} else if h.silent[name].IsZero() {
+		h.silent[name] = time.Now()
+	}
+}
+
+func (h *heartbeats) silentFor(limit time.Duration) map[wire.NodeName]time.Duration {
+	h.mu.Lock()
+	silent := maps.Clone(h.silent)
+	h.mu.Unlock()
+
+	above := map[wire.NodeName]time.Duration{}
+	for name, since := range silent {
+		if silence := time.Since(since); silence > limit && h.gossipSees(name) {
+			above[name] = silence
+		}
+	}
+	return above
 }
 
 func (h *heartbeats) failing(name wire.NodeName) bool {
@@ -58,6 +99,7 @@ func (h *heartbeats) begin() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	clear(h.names)
+	clear(h.silent)
 	h.since = time.Now()
 }
 

@@ -92,7 +92,7 @@ func (t fixedResult) AppendEntries(raft.ServerID, raft.ServerAddress, *raft.Appe
 
 func TestHeartbeatsKeepTheLastResult(t *testing.T) {
 	t.Parallel()
-	h := newHeartbeats(heartbeatFailureDelay)
+	h := newHeartbeats(heartbeatFailureDelay, func(wire.NodeName) bool { return true })
 	lost := errors.New("the message is lost")
 
 	for _, step := range []struct {
@@ -117,7 +117,7 @@ func TestHeartbeatsKeepTheLastResult(t *testing.T) {
 
 func TestHeartbeatsStartAnewInEachTerm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHeartbeats(heartbeatFailureDelay)
+		h := newHeartbeats(heartbeatFailureDelay, func(wire.NodeName) bool { return true })
 		want := func(after time.Duration, reaches bool, when string) {
 			t.Helper()
 			<-time.After(after)
@@ -223,5 +223,30 @@ func TestConflictCheckAsksServersThatMissHeartbeats(t *testing.T) {
 
 		m.findConflicts()
 		return len(m.conflicts) == 2
+	})
+}
+
+func TestSilenceCountsWhileGossipSeesTheAgent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dead := map[wire.NodeName]bool{"returned": true}
+		h := newHeartbeats(heartbeatFailureDelay, func(name wire.NodeName) bool { return !dead[name] })
+
+		for second := range 30 {
+			dead["returned"] = second < 25
+			h.set("blocked", true)
+			h.set("returned", true)
+			h.set("died", true)
+			h.set("flapping", second != 15)
+			time.Sleep(time.Second)
+		}
+		dead["died"] = true
+
+		if got := h.silentFor(maxSilence); len(got) != 1 || got["blocked"] != 30*time.Second {
+			t.Errorf("got %v, want only blocked, for 30 s", got)
+		}
+		h.begin()
+		if got := h.silentFor(maxSilence); len(got) != 0 {
+			t.Errorf("got %v in a new term, want nothing", got)
+		}
 	})
 }

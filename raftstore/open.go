@@ -174,7 +174,8 @@ func (s *Store) start(conf *raft.Config, snaps *snapshots) (record, error) {
 	if err := s.port.SetCluster(context.Background(), deploymentID.deploymentID()); err != nil {
 		return record{}, err
 	}
-	s.contacts, s.heartbeats = newContacts(s.cfg.hooks.split.gap), newHeartbeats(s.cfg.hooks.failureDelay)
+	s.contacts = newContacts(s.cfg.hooks.split.gap)
+	s.heartbeats = newHeartbeats(s.cfg.hooks.failureDelay, func(name wire.NodeName) bool { return s.directory.get()[name].Alive })
 	s.lags = newLags(s.cfg.hooks.split.gap)
 	transport := s.cfg.hooks.transport(s.transport)
 	transport = transferTransport{transport}

@@ -209,8 +209,15 @@ func (n *Parts) raftFindings() (list []wire.Finding) {
 	lagging := n.Store.Lagging()
 	for _, name := range slices.Sorted(maps.Keys(lagging)) {
 		list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: findings.Raft, Node: name, Command: "framedb raft status",
-			What:   fmt.Sprintf("agent %s hears the leader %s but is %.0f s behind it, so it serves old mappings", name, n.Node, lagging[name].Seconds()),
+			What:   fmt.Sprintf("agent %s serves old mappings: it hears the leader %s but is %.0f s behind it", name, n.Node, lagging[name].Seconds()),
 			Remedy: "Check that large packets pass between the two nodes (MTU), and that the agent's disk works."})
+	}
+
+	unreached := n.Store.Unreached()
+	for _, name := range slices.Sorted(maps.Keys(unreached)) {
+		list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: findings.Raft, Node: name, Command: "framedb raft status",
+			What:   fmt.Sprintf("agent %s serves old mappings: the leader %s has not reached its Raft port for %.0f s", name, n.Node, unreached[name].Seconds()),
+			Remedy: "Open Raft's port between the two nodes, and check that large packets pass (MTU)."})
 	}
 	return list
 }

@@ -183,7 +183,8 @@ func TestStatusNamesAFollowerThatLosesLargePackets(t *testing.T) {
 	_, err = s.apis[leader].CreateMapping(t.Context(), "large", wire.CreateMapping{NodeTag: "site", Cluster: "wide", Metadata: large})
 	s.must(err)
 
-	s.servers[leader].AwaitStatus(6, fmt.Sprintf("agent %s hears the leader", serverName(follower)))
+	// Heartbeats pass while a connection is left. A new one fails, because the handshake of TLS is large too.
+	s.servers[leader].AwaitStatus(6, fmt.Sprintf("agent %s serves old mappings: the leader %s has not reached", serverName(follower), status.Leader))
 }
 
 // TestPlannedFailoverFigure measures the pause of a writer that waits for a replica, with 120 MiB in the cluster.
