@@ -41,7 +41,7 @@ func TestScreenshotsOfTheManual(t *testing.T) {
 	b.screenshot("timeline")
 }
 
-// TestScreenshotOfTheDetector saves the picture of docs/jobs/models.md. client/python/tests/real_models.py runs it after that page's
+// TestScreenshotOfTheDetector saves the picture of docs/jobs/quickstart.md. client/python/tests/real_models.py runs it after that page's
 // program. FRAMEDB_TEST_PAGE is the address that `framedb open` prints, and FRAMEDB_TEST_JOB is BUCKET/NAME.
 func TestScreenshotOfTheDetector(t *testing.T) {
 	url := os.Getenv("FRAMEDB_TEST_PAGE")

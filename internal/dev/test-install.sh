@@ -16,7 +16,7 @@ version=$(deploy/version.sh)
 main_job() {
   python3 -m venv --clear "$work/venv"
   "$work/venv/bin/pip" install --quiet --disable-pip-version-check --no-compile "$2" pyarrow
-  for page in README.md docs/jobs/models.md docs/cameras/tutorial.md; do
+  for page in README.md docs/jobs/quickstart.md docs/cameras/tutorial.md; do
     FRAMEDB_TEST_BINARY=$1 "$work/venv/bin/python" client/python/tests/manual.py "$page"
   done
 }

@@ -28,7 +28,7 @@ cp -L /etc/resolv.conf /etc/hosts "$root/etc"
 cp -L "${SSL_CERT_FILE:-/etc/ssl/certs/ca-certificates.crt}" "$root/etc/ssl/certs/ca-certificates.crt"
 
 cp "$wheel" "$root/opt"
-cp -r --parents docs/jobs/models.md client/python/tests/{agents.py,manual.py,models_page.py,stand_in} "$root/opt"
+cp -r --parents docs/jobs/quickstart.md client/python/tests/{agents.py,manual.py,models_page.py,stand_in} "$root/opt"
 chmod -R a+rX "$root/opt"
 for user in first second; do chroot "$root" useradd --create-home $user; done
 chmod 755 "$root"/home/*

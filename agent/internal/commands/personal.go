@@ -39,7 +39,12 @@ func startPersonal(version string) *cobra.Command {
 
 A job on a directory and the address personal do this by themselves. The agent keeps
 its data in $XDG_DATA_HOME/framedb, by default ~/.local/share/framedb. It exits after
-15 minutes without a client, a camera or a recording.`,
+15 minutes without a client, a camera or a recording. An open web UI is a client.
+To delete all results, stop the agent and remove that directory.
+
+The agent reads no configuration, and no other agent can join it. Each directory of
+your jobs gets a bucket, whose folder d/ links the files. Cameras work too, once Redis
+and ffmpeg are installed. After damage, framedb --addr personal status names the repair.`,
 		Args: cobra.NoArgs,
 		RunE: withHome(func(cmd *cobra.Command, home personal.Home) error {
 			if err := launcher.Start(cmd.Context(), home, version); err != nil {

@@ -271,7 +271,7 @@ def check(shell: Shell, page: str) -> None:
 
 
 def check_models_page(shell: Shell) -> None:
-    """Run the page on models, whose reader has photos and videos, and has named no agent."""
+    """Run the quickstart of jobs, whose reader has photos and videos, and has named no agent."""
     import models_page
 
     models_page.make_files(shell.home / "work")
@@ -284,7 +284,7 @@ def check_models_page(shell: Shell) -> None:
 
 def main(page: str, command: str = "true") -> None:
     with shell_with_agent() as shell:
-        if Path(page).resolve() == ROOT.resolve() / "docs/jobs/models.md":
+        if Path(page).resolve() == ROOT.resolve() / "docs/jobs/quickstart.md":
             check_models_page(shell)
         else:
             check(shell, Path(page).read_text())

@@ -1,8 +1,8 @@
-"""Gives docs/jobs/models.md what its reader has, and checks what its programs write.
+"""Gives the models in docs/jobs/quickstart.md what their reader has, and checks what their programs write.
 
     python3 models_page.py HOME
 
-That runs the page's jobs in a home directory, without any agent but the one that they start. A second run with
+That runs those two jobs in a home directory, without any agent but the one that they start. A second run with
 the same directory must repeat no call. internal/dev/test-newcomer.sh uses it.
 """
 
@@ -19,7 +19,8 @@ import av
 from manual import Shell, check
 from PIL import Image
 
-PAGE = Path(__file__).parents[3] / "docs" / "jobs" / "models.md"
+PAGE = Path(__file__).parents[3] / "docs" / "jobs" / "quickstart.md"
+MODELS = "## Run a real model"
 PHOTOS, SECONDS = 3, 3
 
 REVIEWS = [["007", "A great café, and kind people", "POSITIVE"], ["008", 'The "soup"\nwas awful', "NEGATIVE"]]
@@ -47,7 +48,7 @@ def check_reviews(work: Path) -> None:
 
 
 def run_on_videos(shell: Shell, work: Path) -> None:
-    """Change the program on photos as the page suggests."""
+    """Change the program on photos into one on videos."""
     program = program_of("detect.py").replace("./photos", "./videos").replace('"objects"', '"frames"')
     program = program.replace('kind="image"', 'kind="video", fps=1').replace("objects.csv", "frames.csv")
     (work / "watch.py").write_text(program)
@@ -117,7 +118,7 @@ def main(home: Path) -> None:
 
     shell = Shell(home, os.environ | {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}, {})
     try:
-        check(shell, PAGE.read_text(encoding="utf-8"))
+        check(shell, PAGE.read_text(encoding="utf-8").partition(MODELS)[2])
         run_on_videos(shell, work)
     finally:
         shell.close()

@@ -36,14 +36,10 @@ LATER_PAGES = [
 
 # The reader of these pages has started no agent.
 PERSONAL_PAGES = [
-    "docs/jobs/apis.md",
-    "docs/jobs/commands.md",
-    "docs/jobs/gpus.md",
     "docs/jobs/inputs.md",
-    "docs/jobs/personal-agent.md",
-    "docs/jobs/quickstart.md",
+    "docs/jobs/results.md",
     "docs/jobs/rows.md",
-    "docs/jobs/steps.md",
+    "docs/jobs/running.md",
     "docs/jobs/videos.md",
 ]
 
@@ -54,7 +50,7 @@ def test_readme_prints_what_it_shows() -> None:
 
 
 @pytest.mark.slow
-def test_models_page_prints_what_it_shows() -> None:
+def test_quickstart_of_jobs_prints_what_it_shows() -> None:
     with shell_with_agent() as shell:
         check_models_page(shell)
 

@@ -330,8 +330,11 @@ class FrameDB(BucketCalls, InstanceCalls, LinkCalls, CameraCalls):
         `folder` begins with a bucket, or with the name of a set of buckets. The results are in that bucket, below
         "results/NAME/". A new `version` processes everything again. Nothing is stored before `Job.run`.
 
+        Within a bucket, a job's name belongs to one folder. A program that only reads may give the bucket alone.
+
         `kind` selects by extension: "image", "video", "audio" or "table". `include` selects by one or more
         patterns, such as "*.txt", and `exclude` leaves some out. They apply to what this handle processes and reads.
+        A pattern may have `*`, `?` and `[a-z]`, and `[[]` matches a bracket.
 
         A `Path`, ".", "..", or a text that begins with "/", "./", "../" or "~" is a directory of this machine. It gets
         a bucket at its first run, and its keys are relative to it. Your personal agent keeps its results, unless
@@ -340,6 +343,8 @@ class FrameDB(BucketCalls, InstanceCalls, LinkCalls, CameraCalls):
 
         "s3://BUCKET/PREFIX/" works like a directory. The personal agent reads it with the AWS variables, profile or
         role that this program has now, or with `anonymous=True` without any. Another agent uses its `origins`.
+        There, a URL's first job needs the role `admin`, and a narrow token must name the URL's bucket and its folder
+        "d/" instead. "s3://BUCKET@HOST:PORT/PREFIX/" names the results of another endpoint than your present one.
 
         `checkpoint_dir` also keeps the answers in that directory. Wherever it is copied or mounted,
         `run` repeats no call. A later step inherits it.

@@ -3,10 +3,14 @@
     {"row":0,"hash":"…","value":{"vector":null},"arrays":[[["vector"],"k05VTVBZ…"]]}
 
 `hash` stands for all that the answer depends on. What a generator has yielded for a row shares one line, and the
-answers of a next step name their `part` of that row. docs/job-protocol.md has the details.
+answers of a next step name their `part` of that row.
 
     {"row":0,"hash":"…","value":[{"value":"first"},{"value":"second"}],"yielded":true}
     {"row":0,"part":1,"hash":"…","value":"SECOND"}
+
+Arrays and bytes are null in `value`. The lists `arrays` and `bytes` have a pair for each: the keys and indexes that
+lead to it, and its Base64, which for an array is that of an .npy file. The elements of a yielded list count up from
+the line's `part`, or from 0, and each has its own `value`, `arrays` and `bytes`.
 """
 
 from __future__ import annotations

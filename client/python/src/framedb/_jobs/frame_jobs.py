@@ -40,6 +40,10 @@ class FrameJob(Job):
 
     An object's result is a list with a dict for each frame for which the function has returned one. That has the
     frame's `position` or `time`, and the function's dict as `meta`. `table` has a row for each.
+
+    A file's intervals count from its first frame, and a recording's from 1970. HDR is tone-mapped, and all frames
+    have the size of the first one. An image counts as a video of one frame. A Hugging Face detector's list becomes
+    `boxes`, and a classifier's list becomes `labels` and `scores`. A function cannot be a generator.
     """
 
     _has_parts = _is_ordered = _resumes = True
@@ -152,6 +156,8 @@ class RecordingJob:
 
         Without `end`, it takes what was recorded when it began. With `follow`, it goes on with new segments.
         `fill` leaves a segment to the live stage of the job's name, if that has no gap in it.
+        It looks for gaps once a segment is a minute old. `follow` serves one bucket or set, so restart the workers if
+        the recording moves. A narrow token needs the camera and the bucket, and for `fill` also the stage's source.
         """
         jobs, current = self._jobs(start, end, keep_ms=self._keep_ms, fill=bool(fill))
         followed = [job for job in jobs if job.bucket in current] or jobs[-1:]

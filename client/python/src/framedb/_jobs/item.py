@@ -149,6 +149,7 @@ class JobItem:
         """Return a picture as `Frame.numpy` does: height x width x 3, upright, BGR. An .npy file gives its array.
 
         Transparent parts are put on white. `native=True` keeps the alpha and the depth.
+        Without Pillow, only the alpha channels and palettes of PNG and WebP count as transparent.
         """
         return self._decode(memoryview(self.read()), native)
 

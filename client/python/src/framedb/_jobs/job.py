@@ -182,7 +182,22 @@ class WorkerBroken(JobFailedError):  # noqa: N818
 
 
 class Job:
-    """The processing of a folder, returned by `framedb.job`. It can be pickled."""
+    """The processing of a folder, returned by `framedb.job`. It can be pickled.
+
+    With `checkpoint_dir`, a file takes a saved answer for equal bytes. Once a call of the run has used an item's key,
+    name, path or `open`, later answers also depend on the key. The same goes for its metadata and its `source`. Files
+    that the function opens by itself are not tracked.
+
+    A row takes a saved answer for equal fields, and a frame for the same video and position. Each answer passes to
+    one row only. To split a table without new calls, remove the original, and give no piece its name.
+
+    If the agent and the directory have different answers, a run or a reader warns. It replaces the agent's result
+    only if that is older and was made with checkpoints. To take the directory's answers in any other case, first call
+    `remove` with an empty `checkpoint_dir`.
+
+    A reader first restores what the agent lacks, which needs the role `writer`. The directory may be read-only. If
+    the agent lacks the job, and the directory has several versions, the reader needs `version`.
+    """
 
     name: str
     folder: str
@@ -399,6 +414,13 @@ class Job:
         instead of the items. Decode there, so that a model does not wait. `prepare_workers` is the number of those
         threads, by default the cores that the process may use. An item whose `prepare` fails leaves its batch.
 
+        `prepare` must be safe to call from several threads, and has `timeout` too. Memory holds its values for about
+        three batches. Call APIs in the function, because a refusal in `prepare` counts as an ordinary error.
+
+        An `async def` runs in an event loop of FrameDB, so create a client that binds itself to a loop within the
+        function. Read a large file with `await asyncio.to_thread(item.read)`. A function that starts a process pool
+        needs the job below `if __name__ == "__main__":`.
+
         Any number of programs may call this at the same time. It returns when the objects of its start are done.
         With `follow`, it goes on with the objects that arrive later. `timeout` is the seconds that one object may take.
 
@@ -410,10 +432,19 @@ class Job:
         If the job's version has results of another function, the run stops before its first call. `keep_results` keeps
         those, and processes the other objects. Give it also if the function reads a value that differs in each run.
 
+        That comparison covers the code of the function and of `prepare`, your own helpers and classes, and the plain
+        values that they read. It leaves out comments, installed libraries, files and environment variables. It also
+        leaves out objects such as models, variables that the function changes, and values whose names mark a secret.
+
         An exception fails its object, after three attempts. A refusal, such as the status 429, 503 or 529, is no
         attempt, and the run slows down until those are rare. While all calls fail, the run pauses, and no object fails.
         It stops after `max_outage` seconds of that, by default 120. If you give those, they also apply at the start.
         Ctrl-C and SIGTERM keep the finished results. With `workers`, they also wait for the calls in progress.
+
+        Any exception counts, also a library's panic, but `SystemExit` and `KeyboardInterrupt` end the worker. A file
+        that `image`, `numpy` or `text` cannot decode fails at once. With `follow`, a failed object is tried again for
+        a day. `timeout` interrupts Python code and blocking calls in the main thread, and cancels a task. It
+        interrupts neither another thread nor a computation within a library.
 
         Raises JobFailedError at the end if objects have failed, WorkerBroken if the function does not work any more,
         NotFoundError (there is no such bucket or folder), ConflictError (the name is in use, the version is superseded,
@@ -614,6 +645,10 @@ class Job:
         The buckets of a set may have the same keys. `with_bucket` yields the bucket, the key and the result.
         With rows or frames, `partial` also gives all that is saved for the unfinished objects, also during a run.
 
+        A value comes back as the function has returned it, with some exceptions. A tuple or a generator becomes a
+        list, and a dataclass or a pydantic model a dict. A date becomes a text in ISO 8601, and a tensor a numpy
+        array.
+
         A directory is scanned first. Results whose files are gone are left out with a warning.
         `missing_inputs=True` includes them.
         """
@@ -673,6 +708,10 @@ class Job:
         nested dict a column, such as `box.xmin`. In CSV, other nested values are JSON, and a text that a spreadsheet
         would compute gets an apostrophe before it, unless `escape_formulas` is false. In Parquet, vectors of one
         length are fixed-size lists. Only Parquet needs pyarrow.
+
+        In CSV and JSON lines, NaN and infinity count as missing, and bytes that are not UTF-8 are in Base64 after
+        "base64:". A CSV file that is not ASCII begins with a byte-order mark. CSV and Parquet need room for a
+        temporary file beside the target.
 
         Memory does not grow with the results. Missing directories are created, and the file is replaced when it is
         complete. It logs a warning if objects are left or have failed. If there is no row then, an existing file stays,
@@ -748,6 +787,10 @@ class Job:
         The keys are those of `results` and `table`. `all=True` takes all results, and an empty list none.
         With rows, a pair of a key and a row deletes only the answer of that row, which counts as one.
         Raises NotFoundError, and changes nothing, if a key is not one of the job's inputs.
+
+        With checkpoints, it also cancels every saved answer that matches those inputs, on each machine that uses the
+        directory. It may miss the rows and frames that a running worker has answered in the last 10 s. If the
+        directory is lost, give the job an empty one.
         """
         if (keys is None) != bool(all):
             raise invalid("keys", "give either the keys of the inputs, or all=True")
@@ -770,6 +813,9 @@ class Job:
         """Delete the results of deleted inputs and the outdated ones of failed inputs. Return their number.
 
         A missing mount looks like deleted files, so the results of linked files stay unless `force` is true.
+
+        It also deletes the saved answers of other versions and of finished videos, so going back to a version then
+        repeats their calls. It never touches `checkpoint_dir`.
         """
         changed = self._request("POST", "/prune", force=force)
         if kept := changed.get("kept"):

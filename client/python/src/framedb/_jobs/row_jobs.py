@@ -32,6 +32,13 @@ class RowJob(Job):
     An object's result is a list with a dict for each row. That has its number as `row`, and what the function has
     returned as `value`. Each value of a generator has a dict of its own, with its `part`.
     `table` has a row for each value that is not None.
+
+    In CSV, titles above the header are skipped with a warning. An empty record and a repeated header get no call, but
+    keep their numbers, so `row` matches the index of `pandas.read_csv`. A row with too many cells or an open quote
+    fails alone. A workbook's formula gives its saved value, and its row fails if there is none.
+
+    With `fields`, a row that lacks some of them is processed with a warning, and a row that lacks all of them fails.
+    Equal rows get a call each. A row that moves to another file gets a new call, unless a checkpoint has its answer.
     """
 
     _has_parts = True

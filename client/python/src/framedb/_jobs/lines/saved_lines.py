@@ -1,4 +1,4 @@
-"""The lines in which a worker saves the answers for the parts of one object. docs/job-protocol.md has each field.
+"""The lines in which a worker saves the answers for the parts of one object.
 
 A line has the `hash` of all that its answer depends on. So it is found again wherever its row has moved:
 
@@ -12,6 +12,22 @@ video therefore also have a `fingerprint`, which takes the place of the hash onc
 
 The fields from `function` on describe the call. A result lacks them, so equal answers give equal bytes, and a later
 step is not repeated.
+
+A line has these fields, in this order:
+
+    hash             the fields that the call has got or the frame's position, which of several equal parts it is,
+                     and what `reads` names
+    reads            n for the row's number, s for its source, and i for its row of the chain's first table
+    fingerprint      of a linked video up to this frame
+    function         the fingerprint of the function, or several with commas, or "unknown". The agent reads only
+                     this field, and whether a `value` follows
+    used             what any call of the run had used by then: k for the key, m for metadata, n and s. Without
+                     this field, that is unknown
+    fields, whole    hashes of the fields that were selected or read, and of the whole row
+    value or failed  the answer, or the mark of a failure, which `message` and `traceback` follow
+
+A line with `columns` names the fields that calls have got. A line with `same` gives the answer of that hash another
+`fields` and `whole`. A reader skips any other line.
 """
 
 from __future__ import annotations

@@ -1,6 +1,12 @@
-"""A block is a record with saved lines for the rows or frames of one file. docs/jobs/checkpoints.md has the format.
+"""A block is a record with saved lines for the rows or frames of one file.
 
-Damage costs only the lines that it touches: each has a CRC of its own, and the block's head is repeated after it.
+Each line begins with 8 hexadecimal digits and a space. The digits are the CRC-32 of the rest of the line. A block with
+several lines is followed by its head again, without data. So damage costs only the lines that it touches.
+A line {"rejected":"HASH"} names a row or a frame that has failed.
+
+An answer's digest is a hash of its group, its key and its line, in the form that the line has in a result. Its ID is a
+hash of that digest and the block's `time`, or the digest itself for the time 0. In a block with `copies`, the
+original's group, digest and time stand before each line.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
 """A layout says which answers a whole result had, so that it can be rebuilt when its file is gone.
 
-It is a block in a group of its own for each key. Its first line describes the result. For rows, the beginning of each
-of the result's lines follows, up to its hash.
+It is a block in a group of its own for each key, and its `block` is the hash of its data.
+Its first line describes the result. For rows, the beginning of each of the result's lines follows, up to its
+hash.
 """
 
 from __future__ import annotations

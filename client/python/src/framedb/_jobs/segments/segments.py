@@ -1,7 +1,44 @@
-"""The files of a checkpoint directory. docs/jobs/checkpoints.md has their format.
+"""The files of a checkpoint directory, and their format.
 
 A segment is written once under a random name, and never changed. Each record begins with the first bytes of that
 name. So a reader finds the next record after damage, and never takes a part of an answer for a record.
+
+The segments of a version are in NAME/version-VERSION. A segment's name is 32 hexadecimal digits, and then ANSWERS or
+CANCELLED. The empty file "keep.framedb-checkpoints" keeps the folder in existence on a mounted S3 bucket.
+
+A segment begins with the line "framedb-checkpoints 1", and a reader refuses a higher number. Records follow, with
+big-endian numbers. They hold no pickle.
+
+    8 bytes       the first 16 digits of the segment's name
+    4, 8          the sizes of the head and the data
+    up to 65,536  the head, a JSON object
+    4             the CRC-32 of all that
+    any           the data, such as a result's bytes
+    4             the CRC-32 of the data
+
+The fields of its head tell what a record is. A reader ignores other records and fields. Times are in milliseconds
+since 1970.
+
+id, call, used, time, key, function, content_type
+    An answer for a whole file. `call` is a hash of all that it depends on, and `used` says what that is, in the
+    letters of saved_lines.py. `time` is 0 for a result from before the job had `checkpoint_dir`. Such an
+    answer, and one that was copied from another file, also has `taken`: when this file got the answer.
+fingerprint, parts
+    The description of a function.
+rejected
+    The `call` of a file that has failed, as if it had used the key.
+cancel
+    The `id` of an answer that no longer counts.
+block, group, key, time, function, copies, size
+    A block of answers for rows or frames; see blocks.py.
+group, ids, time
+    Cancellations for that group. The data has IDs of 16 bytes, and `ids` names the record. They also cancel equal
+    answers for the same input from before `time`.
+compared
+    A note that a result in the agent was compared with the directory, and that no answer was missing. Later runs
+    skip that comparison.
+
+An answer and a block may also have `folder`, the real path or the URL of the job's inputs.
 """
 
 from __future__ import annotations
