@@ -19,7 +19,7 @@ func (c *Client) CheckBucket(ctx context.Context, name wire.FrameDBID, progress 
 }
 
 // CheckBucketQuickly is like [Client.CheckBucket], but only looks whether the file of each object is on
-// the bucket's node, with its size. It marks no object as damaged. An agent of data format 6 makes a whole check.
+// the bucket's node, with its size. It marks no object as damaged.
 func (c *Client) CheckBucketQuickly(ctx context.Context, name wire.FrameDBID, progress func(wire.BackupProgress)) ([]wire.BucketCheck, error) {
 	return c.checkBucket(ctx, newRequest(http.MethodPost, bucketsPath).at(name).sub("check").with("quick", "true"), progress)
 }

@@ -70,7 +70,7 @@ func (c *Consumer) watch(conn *consumerConn, stayUntil time.Time) error {
 				return errSilent
 			}
 		}
-		if conn.movable && time.Now().After(stayUntil) && c.client.agents.preferNearer(c.ctx, conn.agent) {
+		if time.Now().After(stayUntil) && c.client.agents.preferNearer(c.ctx, conn.agent) {
 			return errLocalAgentReady
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,13 +17,10 @@ import (
 // consumerConn is a consumer's connection to its agent; see wire.ConsumePath. One
 // goroutine reads the responses, which arrive in request order.
 type consumerConn struct {
-	agent *agent
-	conn  io.ReadWriteCloser
-	in    *bufio.Reader
-	read  sync.WaitGroup
-	// movable is wire.Consuming.Movable. Such an agent also knows why frames are returned.
-	movable   bool
-	takesData bool                      // wire.Consuming.Data
+	agent     *agent
+	conn      io.ReadWriteCloser
+	in        *bufio.Reader
+	read      sync.WaitGroup
 	lastSeen  atomic.Pointer[time.Time] // when the agent last showed that it is alive
 	abandoned chan struct{}             // closed when the consumer stops using the connection
 
@@ -59,9 +55,6 @@ func dialConsumer(ctx context.Context, c *Client, a *agent, hello wire.Consume, 
 	var answer wire.Consuming
 	ctx, release := c.agents.guard(ctx, a, silentAfter)
 	defer release()
-	if hello.Forward && !hello.Resumed && a.lacksStages(ctx) {
-		return nil, answer, errNoStages(a)
-	}
 	connCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer context.AfterFunc(ctx, cancel)()
 	late := time.AfterFunc(c.cfg.Timeout, cancel)
@@ -94,32 +87,12 @@ func dialConsumer(ctx context.Context, c *Client, a *agent, hello wire.Consume, 
 		cancel()
 		return nil, answer, err
 	}
-	cc.movable, cc.takesData = answer.Movable, answer.Data
 	cc.lastSeen.Store(new(time.Now()))
 	cc.read.Go(func() {
 		defer cancel()
 		cc.receive()
 	})
 	return cc, answer, nil
-}
-
-// stagesFormat is the first data format with stages.
-const stagesFormat = 4
-
-// lacksStages reports whether an agent is known to ignore Forward. It would create a plain group
-// before its greeting shows that.
-func (ag *agent) lacksStages(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, contactTimeout)
-	defer cancel()
-
-	s, err := ag.status(ctx)
-	return err == nil && slices.ContainsFunc(s.Members, func(m wire.Member) bool {
-		return m.Name == s.Node && m.Alive && m.DataFormat < stagesFormat // those agents report none
-	})
-}
-
-func errNoStages(a *agent) error {
-	return wire.InField("forward", wire.Errorf(wire.CodeConflict, "every agent must support stages: first upgrade the agent at %s", a.addr))
 }
 
 // notUpgraded returns the error for a response that did not switch protocols.
@@ -130,9 +103,6 @@ func notUpgraded(a *agent, res *http.Response) error {
 	err := errorOfResponse(a, res)
 	if wire.AsError(err).Field == "source" { // the agent took the request for one of plain HTTP
 		return wire.Errorf(wire.CodeInvalidArgument, "a proxy at %s has dropped the header Upgrade: let it pass Upgrade and Connection, as docs/consumer-protocol.md shows for nginx", a.addr)
-	}
-	if res.StatusCode == http.StatusNotFound || res.StatusCode == http.StatusMethodNotAllowed { // another agent may be newer
-		return wire.Errorf(wire.CodeUnavailable, "%s does not serve consumers; if it is an older agent, upgrade it: %v", a.addr, err)
 	}
 	return err
 }
@@ -146,9 +116,6 @@ func (cc *consumerConn) hello(hello wire.Consume, answer *wire.Consuming) error 
 	}
 	if answer.Error != nil {
 		return answer.Error
-	}
-	if hello.Forward && !answer.Forward {
-		return errNoStages(cc.agent)
 	}
 	return nil
 }
@@ -263,10 +230,6 @@ func (cc *consumerConn) frame(f wire.ConsumedFrame) (*Frame, error) {
 // roundTrip sends a request and returns its response. If ctx ends first, it interrupts the
 // agent's wait and returns any frames that were already delivered.
 func (cc *consumerConn) roundTrip(ctx context.Context, r wire.ConsumeRequest) (consumerResult, error) {
-	if r.Forward != nil && len(r.Forward.Data) > 0 && !cc.takesData {
-		return consumerResult{}, wire.InField("data", wire.Errorf(wire.CodeConflict, "every agent must support named data: first upgrade the agent at %s", cc.agent.addr))
-	}
-
 	w, err := cc.send(r)
 	defer close(w.abandoned)
 	if err != nil {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/sharedmem"
-	"github.com/framedb/framedb/internal/retry"
 )
 
 // Frame is a frame delivered to a consumer.
@@ -61,7 +60,7 @@ type Value struct {
 // A frame carries at most 64 names, and one call adds at most 64 MiB. [wire.NamedData] says which names
 // are allowed.
 //
-// Errors: those of Forward; ErrConflict also while an agent lacks data format 5.
+// Errors: those of Forward.
 func (f *Frame) ForwardData(ctx context.Context, meta any, data map[string]*Value) error {
 	if !f.from.spec.Forward {
 		return wire.InField("forward", wire.Errorf(wire.CodeInvalidArgument, "the consumer is no stage: set Consume.Forward"))
@@ -113,7 +112,7 @@ func (f *Frame) Get(ctx context.Context, name string) (Value, error) {
 		return Value{}, err
 	}
 	if got.data == nil {
-		return Value{}, wire.Errorf(wire.CodeConflict, "the agent does not support named data: upgrade it")
+		return Value{}, wire.Errorf(wire.CodeInternal, "the agent's response has no named data")
 	}
 	return Value{Bytes: got.data.Bytes, Format: got.data.Format}, nil
 }
@@ -149,8 +148,7 @@ func (f *Frame) NackWithReason(ctx context.Context, reason error) error {
 }
 
 // NackAfter is like Nack with a delay of 0 to [wire.MaxDelay], which always pauses the source.
-// The pause ends early if newer frames displace this one. An older agent cannot pause a
-// source; NackAfter then waits itself, for at most two seconds.
+// The pause ends early if newer frames displace this one.
 //
 // Errors: ErrInvalidArgument, and those of Consumer.Take.
 func (f *Frame) NackAfter(ctx context.Context, delay time.Duration) error {
@@ -164,9 +162,6 @@ func (f *Frame) NackAfter(ctx context.Context, delay time.Duration) error {
 func (f *Frame) nack(ctx context.Context, delay time.Duration, r wire.ConsumeRequest) error {
 	if isOrderlyStop(f.from.ctx) || errors.Is(context.Cause(ctx), context.Canceled) {
 		return f.Release(ctx)
-	}
-	if conn := f.from.current(); conn != nil && !conn.movable {
-		retry.Sleep(ctx, min(delay, nextDelay))
 	}
 
 	r.Nack, r.Delay = []string{f.ID}, delay.Milliseconds()

@@ -45,7 +45,7 @@ func welcomeAllButTheFirst(listener net.Listener) {
 		}
 
 		if !first {
-			conn.Write((&sharedmem.Welcome{Version: sharedmem.NewestVersion}).Append(nil))
+			conn.Write((&sharedmem.Welcome{Version: sharedmem.Version}).Append(nil))
 		}
 		io.Copy(io.Discard, conn) // until the client closes it
 		conn.Close()

@@ -18,8 +18,7 @@ import (
 //
 // Errors: ErrNotFound, ErrInvalidArgument (no such member), ErrConflict (the cluster has
 // only one member, the replica is not in sync, or a failover is in progress),
-// ErrUnavailable (the Sentinels disagree, or the owner is unreachable or needs an
-// upgrade), ErrTimeout.
+// ErrUnavailable (the Sentinels disagree, or the owner is unreachable), ErrTimeout.
 func (c *Client) FailoverCluster(ctx context.Context, name wire.ClusterName, to wire.FrameDBID, wait time.Duration) (wire.Cluster, error) {
 	r := newRequest(http.MethodPost, clustersPath).at(name).sub("failover").json(wire.FailoverCluster{To: to}).waiting(wait)
 	r.once = to == "" // a retry would change the master again
@@ -31,7 +30,6 @@ func (c *Client) FailoverCluster(ctx context.Context, name wire.ClusterName, to 
 // working master, the call is the same as [Client.FailoverCluster], and loses nothing.
 //
 // Errors: those of FailoverCluster. ErrConflict also means that the member itself is missing.
-// The call is refused until all agents have data format 12.
 func (c *Client) ForceClusterMaster(ctx context.Context, name wire.ClusterName, to wire.FrameDBID, wait time.Duration) (wire.Cluster, error) {
 	r := newRequest(http.MethodPost, clustersPath).at(name).sub("failover").json(wire.FailoverCluster{To: to, Force: true}).waiting(wait)
 	return doJSON[wire.Cluster](ctx, c, r)

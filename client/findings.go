@@ -9,8 +9,6 @@ import (
 
 // Findings lists the deployment's problems with their remedies, the worst first. The
 // agent asks all other agents and clusters, which takes a few seconds if one is down.
-//
-// Errors: ErrNotFound (the agent is too old to support this call).
 func (c *Client) Findings(ctx context.Context) ([]wire.Finding, error) {
 	return doJSON[[]wire.Finding](ctx, c, newRequest(http.MethodGet, "/v1/findings").ofAnyVersion())
 }

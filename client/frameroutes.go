@@ -72,7 +72,7 @@ func (c *Client) DecrementFrames(ctx context.Context, source wire.SourceID, d wi
 // DecrementFramesWith is like [Client.DecrementFrames], but can wait for replicas.
 //
 // ErrUnavailable with Field "replicas" means that the master has applied the batch, but too few
-// replicas confirmed it in time, or the agent is too old to wait.
+// replicas confirmed it in time.
 func (c *Client) DecrementFramesWith(ctx context.Context, source wire.SourceID, d wire.DecrementFrames, opts frames.DecrementOptions) ([]wire.Decremented, error) {
 	r := newRequest(http.MethodPost, framesPath).at(source).sub("decr").text(d.AppendJSON(nil))
 	return c.decrement(ctx, r.replicated(replicawait.For(opts.Replicas, opts.ReplicaTimeout)))

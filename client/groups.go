@@ -25,16 +25,14 @@ func (c *Client) Group(ctx context.Context, name wire.GroupName) (wire.GroupReco
 // CreateGroup declares a permanent group. It collects the frames that are written from now
 // on, with or without consumers. A group that consumers created keeps its frames.
 //
-// Errors: ErrAlreadyExists (the group is permanent already), ErrConflict (older agents
-// must be upgraded first), ErrInvalidArgument, ErrOutcomeUnknown.
+// Errors: ErrAlreadyExists (the group is permanent already), ErrInvalidArgument, ErrOutcomeUnknown.
 func (c *Client) CreateGroup(ctx context.Context, in wire.CreateGroup) (wire.GroupRecord, error) {
 	return doJSON[wire.GroupRecord](ctx, c, newRequest(http.MethodPost, groupsPath).json(in))
 }
 
 // UpdateGroup changes a permanent group.
 //
-// Errors: ErrNotFound (no permanent group has the name), ErrConflict (older agents must be
-// upgraded first), ErrInvalidArgument, ErrOutcomeUnknown.
+// Errors: ErrNotFound (no permanent group has the name), ErrInvalidArgument, ErrOutcomeUnknown.
 func (c *Client) UpdateGroup(ctx context.Context, name wire.GroupName, in wire.UpdateGroup) (wire.GroupRecord, error) {
 	return doJSON[wire.GroupRecord](ctx, c, newRequest(http.MethodPatch, groupsPath).at(name).json(in))
 }

@@ -41,7 +41,7 @@ func (c *Client) DeleteIngestion(ctx context.Context, source wire.SourceID) (wir
 // HasCamera reports whether a source's camera has exactly this URL and login, which no call
 // returns. It changes nothing, but needs the rights to set a camera.
 //
-// Errors: ErrForbidden, ErrInvalidArgument, ErrNotFound (the agent is older than this call).
+// Errors: ErrForbidden, ErrInvalidArgument.
 func (c *Client) HasCamera(ctx context.Context, source wire.SourceID, url, login string) (bool, error) {
 	return c.compareSecrets(ctx, source, wire.IngestCamera{URL: url, Login: login})
 }

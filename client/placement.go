@@ -25,7 +25,7 @@ func (c *Client) PlanBalance(ctx context.Context, tag wire.NodeTag) ([]wire.Move
 
 // PlanCompleteBalance is [Client.PlanBalance], but fails if a tag would stay uneven because a cluster
 // takes no sources now. That lasts some seconds after a node has returned. Drained nodes do not
-// count. An agent before data format 7 does not check this.
+// count.
 //
 // Errors: ErrConflict (it names the clusters), and those of PlanBalance.
 func (c *Client) PlanCompleteBalance(ctx context.Context, tag wire.NodeTag) ([]wire.Move, error) {

@@ -37,7 +37,7 @@ type RecordingOptions struct {
 	Size   string
 	Pixels wire.Pixels
 	// Upright turns a camera's video as its live frames were turned. An MP4 is still copied, and tells
-	// players to turn it. An agent before data format 7 causes ErrConflict.
+	// players to turn it.
 	Upright bool
 }
 
@@ -47,16 +47,6 @@ func (o RecordingOptions) turning(r request) request {
 		return r
 	}
 	return r.with("upright", "true")
-}
-
-// checkTurned closes an answer if its agent has ignored Upright.
-func (o RecordingOptions) checkTurned(clip *Clip) error {
-	if !o.Upright || clip.Covers.Upright {
-		return nil
-	}
-
-	clip.Close()
-	return wire.InField("upright", wire.Errorf(wire.CodeConflict, "the agent cannot turn a recording: upgrade it"))
 }
 
 // Ranges returns the ranges and gaps of a period. Its errors are those of [Client.Recording].
@@ -85,9 +75,6 @@ func (r *Recording) MP4(ctx context.Context, period wire.Period, opts RecordingO
 	if err != nil {
 		return nil, err
 	}
-	if err := opts.checkTurned(clip); err != nil {
-		return nil, err
-	}
 
 	clip.incomplete = clip.Covers.CheckWhole(period)
 	return clip, nil
@@ -104,9 +91,6 @@ func (r *Recording) Frames(ctx context.Context, period wire.Period, opts Recordi
 	if err != nil {
 		return nil, err
 	}
-	if err := opts.checkTurned(stream.clip); err != nil {
-		return nil, err
-	}
 	return &RecordedFrames{Covers: stream.clip.Covers, stream: stream}, nil
 }
 
@@ -116,9 +100,9 @@ func (r *Recording) open(ctx context.Context, req request, opts RecordingOptions
 		return nil, err
 	}
 	clip := &Clip{body: res.Body, errorOfCut: func() error { return r.errorOfCut(ctx, res.Header.Get(wire.HeaderAnswer)) }}
-	if json.Unmarshal([]byte(res.Header.Get(wire.HeaderCovers)), &clip.Covers) != nil && !opts.NoWait {
+	if err := json.Unmarshal([]byte(res.Header.Get(wire.HeaderCovers)), &clip.Covers); err != nil {
 		res.Body.Close()
-		return nil, wire.Errorf(wire.CodeConflict, "the agent cannot wait for a recording: upgrade it")
+		return nil, wire.Errorf(wire.CodeInternal, "cannot read the header %s: %v", wire.HeaderCovers, err)
 	}
 	return clip, nil
 }
@@ -139,10 +123,6 @@ func (r *Recording) errorOfCut(ctx context.Context, answer string) error {
 
 // causeOfCut asks the agent why it has stopped sending an answer. What it does not say is empty.
 func (r *Recording) causeOfCut(ctx context.Context, answer string) (string, wire.Code) {
-	if answer == "" { // an older agent
-		return "", ""
-	}
-
 	ctx, cancel := context.WithTimeout(ctx, cutTimeout)
 	defer cancel()
 	res, err := r.get(ctx, recordingRequest(r.source, wire.Period{}).sub("cut").with("answer", answer))
@@ -181,7 +161,6 @@ func (r *Recording) get(ctx context.Context, req request) (*http.Response, error
 
 // Clip is an MP4 that an agent sends.
 type Clip struct {
-	// Covers is empty with NoWait and an agent of data format 3.
 	Covers     wire.Coverage
 	body       io.ReadCloser
 	errorOfCut func() error

@@ -30,8 +30,6 @@ type request struct {
 	ownIDs bool
 	// wait is how long the agent was asked to wait before it answers.
 	wait time.Duration
-	// replicas is what the answer must confirm.
-	replicas replicawait.Wait
 	// readsState means that every agent answers alike, from its copy of the replicated state.
 	readsState bool
 	// freshness, if not nil, receives that of each answer.
@@ -100,7 +98,7 @@ func (r request) waiting(d time.Duration) request {
 
 // replicated asks the agent to wait for replicas.
 func (r request) replicated(wait replicawait.Wait) request {
-	r.replicas, r.wait = wait, wait.Longest()
+	r.wait = wait.Longest()
 	for key, values := range wait.Query() {
 		r = r.with(key, values[0])
 	}

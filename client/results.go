@@ -16,7 +16,7 @@ const recordedStagesPath = "/v1/recorded-stages"
 
 // StartStageRecording starts or changes the recording of a stage's results. The stage need not run yet.
 //
-// Errors: ErrInvalidArgument, ErrNotFound (the instance), ErrConflict (an agent is too old), ErrOutcomeUnknown.
+// Errors: ErrInvalidArgument, ErrNotFound (the instance), ErrOutcomeUnknown.
 func (c *Client) StartStageRecording(ctx context.Context, in wire.RecordedStage) (wire.RecordedStage, error) {
 	return doJSON[wire.RecordedStage](ctx, c, newRequest(http.MethodPost, recordedStagesPath).json(in))
 }
@@ -29,8 +29,6 @@ func (c *Client) StopStageRecording(ctx context.Context, stage wire.GroupName) (
 }
 
 // RecordedStages returns the stages whose results are recorded, by name.
-//
-// Errors: ErrNotFound (the agent is older than this call).
 func (c *Client) RecordedStages(ctx context.Context) ([]wire.RecordedStage, error) {
 	return doJSON[[]wire.RecordedStage](ctx, c, newRequest(http.MethodGet, recordedStagesPath))
 }

@@ -113,7 +113,7 @@ type Run struct {
 // caller must call Finish or Abort. The run is aborted when ctx ends.
 //
 // Errors: ErrNotFound (the source has no mapping), ErrConflict (the source has no groups or
-// another run, or agents must be upgraded first), ErrRunFailed (no consumer came for ten
+// another run), ErrRunFailed (no consumer came for ten
 // minutes), ErrInvalidArgument, ErrUnavailable.
 func (c *Client) Run(ctx context.Context, source wire.SourceID, opts RunOptions) (*Run, error) {
 	opts.Level.NoSpool = true
@@ -133,8 +133,7 @@ func (c *Client) Run(ctx context.Context, source wire.SourceID, opts RunOptions)
 	}
 	r.ctx, r.stop = context.WithCancelCause(ctx)
 	for wait := time.Duration(0); r.state.State != wire.RunRunning; wait = runWait {
-		// An agent that cannot report progress refuses the question, before the run begins.
-		if _, err := r.ask(wait, func(in *wire.UpdateRun) { in.Progress = r.needsProgress() }); err != nil {
+		if err := r.update(wait, nil); err != nil {
 			if r.stop(err); r.state.State != "" || ctx.Err() != nil {
 				r.abort()
 			}
@@ -331,32 +330,12 @@ func (r *Run) ask(wait time.Duration, amend func(*wire.UpdateRun)) (wire.Run, er
 	r.mu.Unlock()
 	amend(&in)
 	now, err := r.client.updateRun(r.ctx, r.source, in, wait)
-
-	switch {
-	case err == nil:
-		r.noteLoss(in, now)
-		return now, r.note(now)
-	case wire.CodeOf(err) != wire.CodeUnknownField:
+	if err != nil {
 		return now, err
-	case wire.AsError(err).Field != "progress" && dropNewFields(&in):
-		r.mu.Lock()
-		dropNewFields(&r.request)
-		r.mu.Unlock()
-		return r.ask(wait, amend)
-	case in.Progress && r.needsProgress():
-		return now, r.lacksProgress()
-	case in.Progress:
-		return now, nil // the run can do without
 	}
-	return now, err
-}
 
-// dropNewFields clears the fields that agents of data format 4 refuse, and reports whether one was set.
-func dropNewFields(in *wire.UpdateRun) bool {
-	wasSet := in.AwaitReaders || in.Unordered || in.NameFailures || in.Job != "" || in.Window != 0
-	in.AwaitReaders, in.Unordered, in.NameFailures = false, false, false
-	in.Job, in.Window = "", 0
-	return wasSet
+	r.noteLoss(in, now)
+	return now, r.note(now)
 }
 
 func (r *Run) note(now wire.Run) error {
@@ -392,9 +371,6 @@ func (c *Client) updateRun(ctx context.Context, source wire.SourceID, in wire.Up
 		limit = c.cfg.RetryFor
 	}
 	body, err := c.sendFor(ctx, r, limit)
-	if errors.Is(err, wire.ErrNotFound) && wire.AsError(err).Field == "" {
-		return run, wire.Errorf(wire.CodeConflict, "every agent must support runs: first upgrade the agent that answered: %v", err)
-	}
 	if err == nil && json.Unmarshal(body, &run) != nil {
 		err = wire.Errorf(wire.CodeInternal, "cannot read the answer to %s %s", r.method, r.path)
 	}

@@ -23,15 +23,11 @@ type openFrame struct {
 	name  string
 }
 
-// releasedWindow is the largest window at an agent that does not know UpdateRun.Window. It would
-// take more frames for those of another program.
-const releasedWindow = 256
-
 // window returns the number of unfinished frames at which Put pauses.
 func (r *Run) window() int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return int64(cmp.Or(r.state.Window, min(r.opts.Window, releasedWindow), wire.RunWindow))
+	return int64(cmp.Or(r.state.Window, r.opts.Window, wire.RunWindow))
 }
 
 // Lead returns how many frames a run with a Job puts at most that RunOptions.Finished has not had.
@@ -146,7 +142,7 @@ func (p *runProgress) listStoredLocked() {
 	p.names = p.names[:0]
 }
 
-// askProgressLocked returns the state of the open frames, or nil if the agent is too old to tell.
+// askProgressLocked returns the state of the open frames, or nil if the agent cannot tell.
 func (r *Run) askProgressLocked() (*wire.RunProgress, error) {
 	p := &r.progress
 	p.settled.Lock()
@@ -163,9 +159,6 @@ func (r *Run) askProgressLocked() (*wire.RunProgress, error) {
 			in.Noted = p.noted
 		}
 	})
-	if err == nil && now.Progress == nil && r.needsProgress() {
-		err = r.lacksProgress()
-	}
 	return now.Progress, err
 }
 

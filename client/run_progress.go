@@ -86,10 +86,7 @@ func (r *Run) takeFinished() (n int64, missed bool, err error) {
 		return 0, false, r.ctx.Err()
 	}
 	now, err := r.ask(0, func(in *wire.UpdateRun) { in.Progress = true })
-	if err == nil && now.Progress == nil {
-		err = r.lacksProgress()
-	}
-	if err != nil || now.Progress.Missed {
+	if err != nil || now.Progress == nil || now.Progress.Missed {
 		return 0, err == nil, err
 	}
 	first := slices.IndexFunc(p.names, func(name string) bool { return slices.Contains(now.Progress.Unfinished, name) })
@@ -98,16 +95,4 @@ func (r *Run) takeFinished() (n int64, missed bool, err error) {
 	}
 	p.names = p.names[first:]
 	return int64(first), false, nil
-}
-
-// needsProgress reports whether the run is of no use at an agent that cannot report progress.
-func (r *Run) needsProgress() bool { return r.opts.Progress != nil || r.opts.Job != "" }
-
-// lacksProgress returns the error for an agent of an earlier version.
-func (r *Run) lacksProgress() error {
-	addr, err := r.client.Addr(r.ctx)
-	if err != nil {
-		return err
-	}
-	return &wire.Error{Code: wire.CodeConflict, Field: "progress", Message: "every agent must report the progress of runs: first upgrade the agent at " + addr}
 }

@@ -149,7 +149,7 @@ func (c *Client) try(ctx context.Context, a *agent, r request, id wire.RequestID
 	if r.changes() {
 		c.written.update(res)
 	}
-	return answer, r.replicas.CheckAnswer(res.Header)
+	return answer, nil
 }
 
 // writeIndex is the Raft index of the client's latest change. Requests send it in

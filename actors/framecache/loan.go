@@ -42,8 +42,7 @@ func (s *Server) Lend(ctx context.Context, id uint64, cluster wire.ClusterName, 
 	if r == nil {
 		return loans
 	}
-	// An older Python consumer pins each frame again by its key. That would miss a writer's copy.
-	if marks != nil && r.features&(sharedmem.FeatureWriters|sharedmem.FeatureKeep) != 0 {
+	if marks != nil {
 		s.store.demand.record(cluster, keys, time.Now())
 	}
 	for i, f := range s.store.find(ctx, query{cluster: cluster, keys: keys, marks: marks, quota: &r.quota}) {

@@ -77,9 +77,9 @@ func TestServerHandlesInvalidRequests(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	hello := (&sharedmem.Hello{Version: sharedmem.NewestVersion + 1, Reader: 1}).Append(nil)
+	hello := (&sharedmem.Hello{Version: sharedmem.Version + 1, Reader: 1}).Append(nil)
 	var welcome sharedmem.Welcome
-	if err := welcome.Parse(exchange(t, socket, hello)); err != nil || welcome.Version != sharedmem.NewestVersion || welcome.Code != "" {
+	if err := welcome.Parse(exchange(t, socket, hello)); err != nil || welcome.Version != sharedmem.Version || welcome.Code != "" {
 		t.Errorf("a newer client is answered %+v, %v", welcome, err)
 	}
 	request := sharedmem.Request{Cluster: "none", Keys: []string{"a", "b"}}

@@ -45,7 +45,6 @@ type head struct {
 	TTL   int64      `json:"ttl_ms,omitempty"`
 	Sizes []headSize `json:"sizes"`
 
-	// Older agents refuse these fields, so they are left out unless they are set.
 	Time   string          `json:"time,omitempty"`
 	Format string          `json:"format,omitempty"`
 	Meta   json.RawMessage `json:"meta,omitempty"`

@@ -1,8 +1,6 @@
 package wire
 
-import (
-	"encoding/json"
-)
+import "encoding/json"
 
 // Headers of the v1 API, in Go's canonical spelling.
 const (
@@ -24,7 +22,7 @@ const (
 	// (HEAD).
 	HeaderCode  = "X-Framedb-Code"
 	HeaderField = "X-Framedb-Field"
-	// HeaderMessage carries Error.Message there, percent-encoded. Older agents omit it.
+	// HeaderMessage carries Error.Message there, percent-encoded.
 	HeaderMessage = "X-Framedb-Message"
 	// HeaderRequestID carries the RequestID of a mutation.
 	HeaderRequestID = "Idempotency-Key"
@@ -140,7 +138,7 @@ type DrainNode struct {
 type FailoverCluster struct {
 	To FrameDBID `json:"to,omitempty"`
 	// Force makes To the master of a cluster that waits for other members, and gives up the writes
-	// that To lacks. It is of data format 12.
+	// that To lacks.
 	Force bool `json:"force,omitempty"`
 }
 

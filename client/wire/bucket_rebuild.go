@@ -17,8 +17,8 @@ type BucketRebuild struct {
 	StrayBytes int64 `json:"stray_bytes"`
 	// FormerDatabase is the folder in which the damaged database is kept. It is empty if there was none.
 	FormerDatabase string `json:"former_database,omitempty"`
-	// Salvage says what was read from the former database. It is nil if an agent of data format 7 has
-	// made the rebuild, which reads nothing there.
+	// Salvage says what was read from the former database. It is nil for a rebuild that was
+	// recorded before data format 8.
 	Salvage *BucketSalvage `json:"salvage,omitempty"`
 }
 

@@ -101,7 +101,7 @@ type Consume struct {
 	// Spread is. Older clients send those values although their program has not named them.
 	Explicit []string `json:"explicit,omitempty"`
 	// Forward lets the consumer send ConsumeRequest.Forward. It is a setting of the group, which
-	// must be named. The consumer must check Consuming.Forward, because older agents ignore it.
+	// must be named.
 	Forward bool `json:"forward,omitempty"`
 	// AckWithin is how long the consumer may work on a frame, in milliseconds. After that, its
 	// frames and sources are reassigned within the group until its next request. 0 means no
@@ -198,14 +198,11 @@ type Consuming struct {
 	KeepLast int `json:"keep_last,omitempty"`
 	// Notes are warnings, for example about a pattern that matches nothing yet.
 	Notes []string `json:"notes,omitempty"`
-	// Movable means that the consumer may connect to another agent before it closes this
-	// connection. An agent that does not set it removes the consumer from its group when the
-	// connection closes, wherever the consumer is by then.
+	// Movable is always true: the consumer may connect to another agent before it closes this connection.
 	Movable bool `json:"movable,omitempty"`
-	// Forward confirms Consume.Forward.
+	// Forward and Data repeat Consume.Forward. The stages of the latest release check both.
 	Forward bool `json:"forward,omitempty"`
-	// Data tells a stage that the agent knows Forward.Data. An older one would take its bytes for requests.
-	Data bool `json:"data,omitempty"`
+	Data    bool `json:"data,omitempty"`
 }
 
 // ConsumeRequest forwards a frame, acknowledges frames, returns frames to the group and requests
@@ -225,7 +222,7 @@ type ConsumeRequest struct {
 	// frames are dropped first. It has no effect with Unused.
 	Delay int64 `json:"delay_ms,omitempty"`
 	// Backoff means that the program has not chosen Delay. Among frames without an order, the delay then
-	// holds back only the frames in Nack. Older agents ignore it, as they do Reason.
+	// holds back only the frames in Nack.
 	Backoff bool `json:"backoff,omitempty"`
 	// Reason says why the frames in Nack are returned. If one fails, its last reason is reported.
 	Reason string `json:"reason,omitempty"`

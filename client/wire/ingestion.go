@@ -136,7 +136,7 @@ type IngestDirectory struct {
 type DirectoryFormat string
 
 // DirectoryData stores each file unchanged as an object, whose key is the file's relative path. It
-// needs IngestionSpec.Target, and data format 13.
+// needs IngestionSpec.Target.
 const DirectoryData DirectoryFormat = "data"
 
 // Ingestion is the stored ingestion configuration of one source.

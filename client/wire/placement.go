@@ -19,7 +19,7 @@ type DrainStatus struct {
 	// Staying lists what the drain does not move.
 	Staying []DrainItem `json:"staying"`
 	// Drained is true if the node's drain is complete: both lists are empty, and it has handed over its
-	// vote and its clusters as far as other nodes can take them. Agents before data format 6 omit it.
+	// vote and its clusters as far as other nodes can take them.
 	Drained bool `json:"drained,omitempty"`
 }
 

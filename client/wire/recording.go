@@ -25,7 +25,7 @@ type Coverage struct {
 	Pending Period `json:"pending,omitzero"`
 	// Unreachable lists the persistent instances that did not answer. They may fill the gaps.
 	Unreachable []FrameDBID `json:"unreachable,omitempty"`
-	// Upright confirms that parameter of the request, which agents before data format 7 ignore.
+	// Upright repeats that parameter of the request.
 	Upright bool `json:"upright,omitempty"`
 }
 
@@ -108,6 +108,6 @@ type RecordedSegment struct {
 	Connection string   `json:"connection,omitempty"`
 	Sequence   int      `json:"sequence,omitempty"`
 	// Rotate is by how many degrees a video must be turned clockwise to be upright. Video from before data
-	// format 7 does not say that, and gets its camera's present setting. An older agent leaves it nil.
+	// format 7 does not say that, and gets its camera's present setting.
 	Rotate *int `json:"rotate,omitempty"`
 }

@@ -74,8 +74,7 @@ type ClusterStatus struct {
 	// Master is the last known master. Sentinel is authoritative.
 	Master FrameDBID `json:"master,omitempty"`
 	// StableAddress always leads to the current master, for clients that do not use
-	// Sentinel. It is zero until the cluster has had a master, and while an agent
-	// of an older version is registered.
+	// Sentinel. It is zero until the cluster has had a master.
 	StableAddress Endpoint `json:"stable_address,omitzero"`
 	// TLS says how the servers are reached now. It follows ClusterSpec.TLS.
 	TLS TLSState `json:"tls,omitempty"`
@@ -83,14 +82,11 @@ type ClusterStatus struct {
 	Owner NodeName `json:"owner,omitempty"`
 	// OwnerEpoch increases with each change of owner. It fences off the previous owner.
 	OwnerEpoch uint64 `json:"owner_epoch"`
-	// DataLoss is the latest loss of all frames. It is not stored while an agent of an older
-	// version is registered.
+	// DataLoss is the latest loss of all frames.
 	DataLoss DataLoss `json:"data_loss,omitzero"`
 	// DownAtDrain says that the owner was already down when its node was drained, so that its return
-	// is no planned restart. The owner's next report clears it. It is of data format 6.
+	// is no planned restart. The owner's next report clears it.
 	DownAtDrain bool `json:"down_at_drain,omitempty"`
-
-	// The following fields are of data format 12.
 
 	// PartialLoss is the latest event that may have lost some of the data.
 	PartialLoss PartialLoss `json:"partial_loss,omitzero"`
@@ -130,7 +126,7 @@ type DataLoss struct {
 	// that had them before a takeover, or else empty.
 	Recreated bool     `json:"recreated,omitempty"`
 	From      NodeName `json:"from,omitempty"`
-	// Planned is true if the cluster restarted after its node was drained. It is of data format 6.
+	// Planned is true if the cluster restarted after its node was drained.
 	Planned bool `json:"planned,omitempty"`
 }
 
@@ -198,8 +194,7 @@ type Node struct {
 	DataID string `json:"data_id,omitempty"`
 	// Draining is true if a user has drained the node, or if it is Cordoned. It then gets no new work.
 	Draining bool `json:"draining,omitempty"`
-	// Cordoned is true while Kubernetes has cordoned the node, or is about to remove it. This field
-	// and the next four are false until all agents know data format 9.
+	// Cordoned is true while Kubernetes has cordoned the node, or is about to remove it.
 	Cordoned bool `json:"cordoned,omitempty"`
 	// DrainRequested is true if a user has also drained a Cordoned node. That drain outlasts the cordon.
 	DrainRequested bool `json:"drain_requested,omitempty"`
@@ -212,11 +207,9 @@ type Node struct {
 	// Deleted is true if the agent is dead and Kubernetes has had no such node for forget_deleted_after.
 	// It no longer counts towards the agents that a leader must reach.
 	Deleted bool `json:"deleted,omitempty"`
-	// MaxCameras is the agent's setting max_cameras. It is 0 if there is no limit, and until
-	// all agents know data format 5.
+	// MaxCameras is the agent's setting max_cameras. It is 0 if there is no limit.
 	MaxCameras int `json:"max_cameras,omitempty"`
-	// Memory is the memory available to the node's instances, in bytes. It is 0 while any
-	// agent runs a version that does not register it.
+	// Memory is the memory available to the node's instances, in bytes.
 	Memory      int64  `json:"memory,omitempty"`
 	Version     string `json:"version"`
 	Driver      string `json:"driver"`

@@ -126,10 +126,10 @@ type Run struct {
 	Done int64 `json:"done"`
 	// Announced counts the frames that the source has got since the run began, on the cluster that has
 	// the most. It tells a writer whether duplicates come from its own retries.
-	// It is nil while the run waits, after an abort, and from earlier agents.
+	// It is nil while the run waits, and after an abort.
 	Announced *int64 `json:"announced,omitempty"`
 	// Window is UpdateRun.Window, or else what the consumers' batches need, and at least RunWindow.
-	// It may change with each answer. Earlier agents give 0, which means RunWindow.
+	// It may change with each answer.
 	Window int `json:"window,omitempty"`
 	// MaxBytes is the run's share of the memory, or 0 for no limit. It changes as other runs come and
 	// go. A writer that is not ahead of Done may always write a frame.

@@ -53,7 +53,6 @@ type StorageSpec struct {
 	// Bodies makes the instance a bucket, whose database only agents open.
 	Bodies *Bodies `json:"bodies,omitempty"`
 	// Copies is 3 for an instance whose data lies on three nodes of its tag, and 0 or 1 for a single copy.
-	// Three copies need data format 13.
 	Copies int `json:"copies,omitempty"`
 }
 

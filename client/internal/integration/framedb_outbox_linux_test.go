@@ -102,7 +102,7 @@ func TestFailingWriterCannotCorruptSharedFrames(t *testing.T) {
 			t.Fatal(err)
 		}
 		packet := make([]byte, sharedmem.MaxPacket)
-		nc.Write((&sharedmem.Hello{Version: sharedmem.NewestVersion | sharedmem.FeatureWriters}).Append(nil))
+		nc.Write((&sharedmem.Hello{Version: sharedmem.Version | sharedmem.FeatureWriters}).Append(nil))
 		nc.Read(packet)
 		offer := sharedmem.Offer{Use: sharedmem.ForConsumers, Cluster: "c1", Values: []sharedmem.Value{{Key: key.Data("8x8"), Length: 1 << 20}}}
 		nc.WriteMsgUnix(offer.Append(nil), unix.UnixRights(fd), nil)

@@ -16,7 +16,6 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/replication/replicawait"
 	"github.com/framedb/framedb/internal/storage/redisstore"
 	"github.com/framedb/framedb/internal/storage/reststore"
@@ -289,26 +288,6 @@ func TestReplicaWaitCoversASourcesFormerCluster(t *testing.T) {
 		return old.Exists(ctx, frame(1).Count()).Val() == 0
 	}))
 	wantUnconfirmed(t, err, "0 of 1")
-}
-
-func TestReplicaWaitFailsAtAnAgentThatConfirmsNothing(t *testing.T) {
-	t.Parallel()
-	agent := proctest.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		feature.Announce(w.Header())
-		planetest.Answer(struct{}{})(w, r)
-	}))
-	c, err := client.New(client.Config{Addrs: []string{agent.URL}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.Close)
-	store := throughAgent(c, "mem")
-
-	_, err = store.Put(t.Context(), "order", strings.NewReader("paid"), objects.PutOptions{Replicas: 1})
-	wantUnconfirmed(t, err, "upgrade the agent")
-	wantUnconfirmed(t, store.DeleteWith(t.Context(), "order", objects.DeleteOptions{Replicas: 1}), "upgrade the agent")
-	_, err = c.DecrementFramesWith(t.Context(), "cam", wire.DecrementFrames{}, frames.DecrementOptions{Replicas: 1})
-	wantUnconfirmed(t, err, "upgrade the agent")
 }
 
 func TestReplicaWaitRefusesBadOptions(t *testing.T) {

@@ -7,7 +7,6 @@ from collections.abc import Iterator
 
 import pytest
 from agents import Agent, counts, eventually
-from test_agents import serving
 
 import framedb
 from framedb._transport.client import Client
@@ -99,9 +98,3 @@ def test_consumer_leaves_silent_agent(
             while second not in [f.key for f in frames]:
                 frames = consumer.take(9, timeout=60) or pytest.fail("the frame is lost")
         assert nodes(db, group) == ["remote"]
-
-
-def test_consumer_skips_agent_without_groups(pair: tuple[Agent, Agent], db: framedb.FrameDB, source: str) -> None:
-    with serving({"/readyz": b"{}"}) as older, framedb.connect([older, pair[1].tcp]).consume(source) as frames:
-        key = db.put(source, {"1x1": b"x"})
-        assert [f.key for f in frames.take(timeout=60)] == [key]

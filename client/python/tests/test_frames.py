@@ -149,29 +149,6 @@ def test_frames_go_through_agent_without_password(agent: Agent, source: str, mon
         assert all(db.get(key, size).data == data for size, data in large.items())
 
 
-def test_put_sends_time_and_meta_through_older_agent(
-    agent: Agent, source: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(Client, "_discover", lambda *_: None)
-    request, headers = Client.request, []
-
-    def with_unknown_fields(client: Client, method: str, path: str, **options: Any) -> Any:
-        if path.startswith("/v1/ingest/"):
-            headers.append(options["body"])
-            options["body"] = options["body"].replace(b'"time"', b'"emit"', 1)
-        return request(client, method, path, **options)
-
-    monkeypatch.setattr(Client, "request", with_unknown_fields)
-    with framedb.connect(agent.tcp) as db, db.consume(source, keep_last=5) as frames:
-        db.put(source, {"1x1": b"bgr"})
-        assert not any(field in headers[0] for field in (b"time", b"format", b"meta"))
-        assert len(frames.take(timeout=60)) == 1
-        key = db.put(source, {"1x1": b"bgr"}, time=1e9, meta=[1])
-        assert [(f.key, f.time, f.meta) for f in frames.take(timeout=60)] == [(key, 1e9, [1])]
-        with pytest.raises(framedb.PermissionDeniedError, match="FRAMEDB_PASSWORD_FILE"):
-            db.put(source, {"1x1": b"bgr", "2x1": b"bgrbgr"}, time=1e9)
-
-
 def test_wrong_password_fails_immediately(agent: Agent, source: str) -> None:
     with framedb.connect(agent.addr, password="wrong") as db, pytest.raises(framedb.PermissionDeniedError) as e:
         db.put(source, PICTURE)

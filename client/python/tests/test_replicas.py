@@ -66,15 +66,12 @@ def test_default_writes_wait_for_half_of_the_members(monkeypatch: pytest.MonkeyP
         agent.remove()
 
 
-def test_replicas_are_not_confirmed_by_an_older_agent() -> None:
-    with scripted("older") as older, framedb.connect(older.addr) as db:
+def test_negative_replicas_are_refused() -> None:
+    with scripted("n1") as agent, framedb.connect(agent.addr) as db:
         for write in (
             lambda n: db.objects("pair").put("order", b"paid", replicas=n),
             lambda n: db.objects("pair").delete("order", replicas=n),
             lambda n: db.ack("camera?0?0__1", replicas=n),
         ):
-            with pytest.raises(framedb.UnavailableError, match=r"the master has the write.*upgrade") as e:
-                write(1)
-            assert e.value.field == "replicas"
             with pytest.raises(framedb.InvalidArgumentError, match="replicas"):
                 write(-1)

@@ -3,7 +3,6 @@ package filerun
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -141,9 +140,6 @@ func (s *session) ingestRun(ctx context.Context, feed *feeder, paths []ingestInp
 		}
 		return feed.all(ctx, paths)
 	})
-	if errors.Is(err, wire.ErrConflict) && wire.AsError(err).Field == "progress" {
-		return sum, wire.InField("--resume", err)
-	}
 	return sum, err
 }
 

@@ -39,7 +39,7 @@ type Backlog struct {
 	Waiting int64         `json:"waiting"`
 	Pending int64         `json:"pending"`
 	// Stay is that of the first waiting frame, and LastStay the newest on this cluster. Both
-	// are 0 if only older agents have served the source here.
+	// are 0 if the entries in Redis are from before stays were recorded.
 	Stay     uint64 `json:"stay"`
 	LastStay uint64 `json:"last_stay"`
 	// PendingMS is the time since the oldest pending frame was delivered.

@@ -19,7 +19,6 @@ type conn struct {
 	control   []byte
 	answer    Answer
 	outbox    outbox
-	version   uint16 // of the protocol, with its features
 
 	pins atomic.Int64 // views that are not released
 
@@ -45,7 +44,7 @@ func dial(ctx context.Context, c *Client) (*conn, error) {
 		client: c, nc: nc.(*net.UnixConn), interrupt: func() { nc.SetDeadline(time.Unix(1, 0)) },
 		packet: make([]byte, MaxPacket), control: make([]byte, controlSpace(maxDescriptors)),
 	}
-	hello, welcome := Hello{Version: NewestVersion | FeatureWriters, Reader: c.reader, Token: c.token()}, Welcome{}
+	hello, welcome := Hello{Version: Version | FeatureWriters, Reader: c.reader, Token: c.token()}, Welcome{}
 	n, _, err := cn.exchange(ctx, hello.Append(cn.packet[:0]))
 	if err == nil {
 		err = welcome.Parse(cn.packet[:n])
@@ -57,7 +56,6 @@ func dial(ctx context.Context, c *Client) (*conn, error) {
 		nc.Close()
 		return nil, err
 	}
-	cn.version = welcome.Version
 	return cn, nil
 }
 

@@ -19,7 +19,7 @@ const KeepFrom = 256 << 10
 
 // Negotiate returns the agent's version and features for those of a Hello.
 func Negotiate(hello uint16) uint16 {
-	return min(hello&0xff, NewestVersion) | hello&(FeatureWriters|FeatureKeep)
+	return min(hello&0xff, Version) | hello&(FeatureWriters|FeatureKeep)
 }
 
 // Use says who gets the values of an offer.

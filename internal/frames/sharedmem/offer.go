@@ -69,15 +69,10 @@ func (c *Client) offer(ctx context.Context, timeout time.Duration, offer Offer, 
 	if err != nil {
 		return Offered{}, err
 	}
-	remembers := cn.version&FeatureWriters != 0
-	if !remembers && offer.Use != ForReaders {
-		c.putIdle(cn)
-		return Offered{}, wire.Errorf(wire.CodeUnavailable, "the agent is too old for this offer")
-	}
 	isNew, err := cn.outbox.fill(values, total)
 	if err == nil {
 		var file []byte
-		if isNew || !remembers {
+		if isNew {
 			file = rights(cn.outbox.fd)
 		}
 		offer.Sent = Now()
@@ -98,7 +93,6 @@ func (o Offered) Commit(result Commit) {
 	if cn == nil {
 		return
 	}
-	result.Formatted = result.Formatted && cn.version >= versionFormats
 	cn.nc.SetDeadline(time.Now().Add(offerTimeout))
 	_, err := cn.nc.Write(result.Append(cn.packet[:0]))
 	if err == nil && !o.answered {
@@ -162,11 +156,9 @@ func (c *Client) queryWanted(ctx context.Context, q Question) []string {
 		return nil
 	}
 	var wanted Wanted
-	if cn.version&FeatureWriters != 0 {
-		var n int
-		if n, _, err = cn.exchange(ctx, q.Append(cn.packet[:0])); err == nil {
-			err = wanted.Parse(cn.packet[:n])
-		}
+	n, _, err := cn.exchange(ctx, q.Append(cn.packet[:0]))
+	if err == nil {
+		err = wanted.Parse(cn.packet[:n])
 	}
 	if err != nil {
 		c.fail(cn, err)

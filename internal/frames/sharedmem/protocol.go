@@ -38,15 +38,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Version is the first protocol version, which every agent supports.
-const Version = 1
-
-// NewestVersion is the newest protocol version that this package supports. A connection uses
-// the lower of both sides' versions.
-const NewestVersion = 2
-
-// versionFormats is the first version with Request.Formats and Commit.Formatted.
-const versionFormats = 2
+// Version is the version of the protocol.
+const Version = 2
 
 // Bounds of the protocol.
 const (
@@ -88,7 +81,7 @@ type Request struct {
 	// Fresh asks for frames as they are in Redis after the request was sent.
 	// Without it they may be up to MaxAge old.
 	Fresh bool
-	// Formats asks for Found.Formatted. It needs version 2.
+	// Formats asks for Found.Formatted.
 	Formats bool
 	// Released lists pins from earlier answers on this connection that are no longer needed.
 	Released []uint32

@@ -144,7 +144,7 @@ type Hello struct {
 	Proven bool `json:"proven,omitempty"`
 	// NoPrefetch is true if the agent fetches no large object ahead, because the function reads only ranges.
 	NoPrefetch bool `json:"no_prefetch,omitempty"`
-	// InlineBytes is the budget within which linked files up to MaxData come with their items. An older agent ignores it.
+	// InlineBytes is the budget within which linked files up to MaxData come with their items.
 	InlineBytes int64 `json:"inline_bytes,omitempty"`
 	// Frames, if not nil, says that the worker calls its function for the frames of each object.
 	Frames *Frames `json:"frames,omitempty"`

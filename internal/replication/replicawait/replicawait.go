@@ -24,8 +24,7 @@ const (
 	// MaxTimeout is for all other writes. Within it, the replicas follow a new master.
 	MaxTimeout = 10 * time.Second
 
-	// Header says that at least this many replicas have the write. Older agents ignore the wish
-	// to wait, and omit it.
+	// Header says that at least this many replicas have the write.
 	Header = "X-Framedb-Replicas"
 
 	// Channel gets an empty message before each WAIT. From Redis 7.2 on, WAIT covers only the
@@ -90,18 +89,6 @@ func (w Wait) Confirm(answer http.Header) {
 	if w.Replicas > 0 {
 		answer.Set(Header, strconv.Itoa(w.Replicas))
 	}
-}
-
-// CheckAnswer returns an error for IsUnconfirmed unless an agent's successful answer confirms the replicas.
-func (w Wait) CheckAnswer(answer http.Header) error {
-	if w.Replicas <= 0 {
-		return nil
-	}
-	if confirmed, _ := strconv.Atoi(answer.Get(Header)); confirmed >= w.Replicas {
-		return nil
-	}
-	return wire.InField(field, wire.Errorf(wire.CodeUnavailable,
-		"the master has the write, but the agent has not waited for replicas: upgrade the agent"))
 }
 
 // CheckCount returns an error for IsUnconfirmed if the reply to WAIT is too low.

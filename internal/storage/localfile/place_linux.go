@@ -16,7 +16,7 @@ const (
 	whyWritable = "this program could change the stored file: " +
 		"run it as neither root nor the agent's user, or mount the agent's bodies and cache read-only"
 	whyUnreachable = "this program cannot reach the stored file in %s: " +
-		"let it enter the agent's data directory, upgrade an agent of data format 6, " +
+		"let it enter the agent's data directory, " +
 		"or mount the agent's bodies and cache read-only at the agent's paths"
 	whyUnshared = "other processes cannot open this program's descriptors: start it as its final user, with /proc"
 	whyLogged   = "SQLite writes beside a database in WAL mode: store it with journal_mode=DELETE"

@@ -21,7 +21,7 @@ var ErrNotTaken = errors.New("the agent has not taken the stream")
 // Send sends one or more uploads to the agent at the URL base. Of opts, it uses the user metadata, the
 // TTL and IfAbsent, which apply to each object.
 //
-// Errors: ErrNotTaken, also from an agent that is too old. After any other, some objects may be stored.
+// Errors: ErrNotTaken. After any other, some objects may be stored.
 func Send(ctx context.Context, web *http.Client, base string, id wire.FrameDBID, stream []byte, opts objects.PutOptions) (Receipt, error) {
 	target := base + "/v1/framedbs/" + url.PathEscape(string(id)) + "/put-many"
 	body := &watchedBody{rest: bytes.NewReader(stream)}

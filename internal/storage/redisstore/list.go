@@ -36,15 +36,14 @@ func (p position) String() string {
 	return p.pass + strconv.FormatUint(p.cursor, 10) + "@" + p.server
 }
 
-// parsePosition is the inverse of String. It also accepts the cursors of older agents,
-// which do not name the server.
+// parsePosition is the inverse of String.
 func parsePosition(s string) (position, error) {
 	if s == "" {
 		return start, nil
 	}
-	digits, server, _ := strings.Cut(s[1:], "@")
+	digits, server, hasServer := strings.Cut(s[1:], "@")
 	cursor, err := strconv.ParseUint(digits, 10, 64)
-	if pass := s[:1]; err == nil && (pass == passStrings || pass == passLarge) {
+	if pass := s[:1]; hasServer && err == nil && (pass == passStrings || pass == passLarge) {
 		return position{pass, cursor, server}, nil
 	}
 	return position{}, wire.InField("cursor", wire.Errorf(wire.CodeInvalidArgument, "%q is not a valid cursor", s))

@@ -22,7 +22,7 @@ func (b *Backend) CopyFrom(ctx context.Context, to objects.Key, id wire.FrameDBI
 }
 
 // CopyWithProgress is like CopyFrom. During a long copy it calls progress with the number of bytes that the
-// agent has copied since the previous call. An older agent reports none. progress may be nil.
+// agent has copied since the previous call. progress may be nil.
 func (b *Backend) CopyWithProgress(
 	ctx context.Context, to objects.Key, id wire.FrameDBID, from objects.Key, cond objects.Condition, progress func(n int64),
 ) (objects.Info, error) {

@@ -14,7 +14,7 @@ import (
 
 var _ objects.BatchGetter = (*Backend)(nil)
 
-// GetBatch implements objects.BatchGetter. It returns nothing if the agent is too old for that request.
+// GetBatch implements objects.BatchGetter.
 func (b *Backend) GetBatch(ctx context.Context, keys []objects.Key, limit int64) map[objects.Key]objects.Content {
 	contents := make(map[objects.Key]objects.Content, len(keys))
 	if keys = b.getBatchLocally(ctx, keys, limit, contents); len(keys) == 0 {

@@ -1,7 +1,6 @@
 package reststore
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -46,8 +45,7 @@ func (b *Backend) Put(ctx context.Context, key objects.Key, src *objects.Source,
 	ended, failed := body.stop()
 	switch {
 	case err == nil:
-		info, err = stored(res)
-		return info, cmp.Or(err, wait.CheckAnswer(res.Header))
+		return stored(res)
 	case replicawait.IsUnconfirmed(err):
 		return info, err
 	case failed != nil:

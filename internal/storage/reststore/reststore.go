@@ -1,7 +1,6 @@
 package reststore
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -66,32 +65,17 @@ const maxFailure = 64 << 10
 func (b *Backend) Stat(ctx context.Context, key objects.Key) (objects.Info, error) {
 	res, err := b.do(ctx, http.MethodHead, key, nil)
 	if err != nil {
-		return objects.Info{}, b.explain(ctx, key, err)
+		return objects.Info{}, err
 	}
 	res.Body.Close()
 	return infoOf(key, res)
-}
-
-// explain replaces the refusal of a HEAD request, to which an older agent gives no message, by that of a GET.
-func (b *Backend) explain(ctx context.Context, key objects.Key, refusal error) error {
-	if wire.AsError(refusal).Field != "framedb_id" && !errors.Is(refusal, wire.ErrForbidden) && !errors.Is(refusal, wire.ErrCorrupt) {
-		return refusal
-	}
-
-	res, err := b.do(ctx, http.MethodGet, key, func(req *http.Request) { req.Header.Set("Range", "bytes=0-0") })
-	if err == nil {
-		res.Body.Close()
-	} else if wire.CodeOf(err) == wire.CodeOf(refusal) {
-		return err
-	}
-	return refusal
 }
 
 // List asks for a page.
 func (b *Backend) List(ctx context.Context, opts objects.ListOptions) (page objects.Page, err error) {
 	q := url.Values{"prefix": {opts.Prefix}, "cursor": {opts.Cursor}, "limit": {strconv.Itoa(opts.Limit)}}
 	if opts.After != "" {
-		q.Set("after", opts.After) // saves pages; an older agent ignores it
+		q.Set("after", opts.After)
 	}
 	if opts.Delimiter == "/" {
 		q.Set("delimiter", "/") // the agent then skips the keys inside folders; it refuses some other delimiters
@@ -131,7 +115,7 @@ func (b *Backend) DeleteWith(ctx context.Context, key objects.Key, opts objects.
 		}
 		return err
 	}
-	return cmp.Or(res.Body.Close(), wait.CheckAnswer(res.Header))
+	return res.Body.Close()
 }
 
 // Sweep always fails: agents sweep on their own schedule.

@@ -14,7 +14,7 @@ import (
 )
 
 // linkTables are created by a bucket's first scan. framedb_linked_bytes has further columns for some rows of
-// framedb_linked, into which agents of data format 7 insert without naming the columns.
+// framedb_linked. A bucket of data format 7 lacks it.
 var linkTables = [...]string{
 	"CREATE TABLE IF NOT EXISTS framedb_linked (link BIGINT NOT NULL, k VARBINARY(255) NOT NULL, " +
 		"size BIGINT NOT NULL, modified BIGINT NOT NULL, stamp BINARY(16) NOT NULL, PRIMARY KEY (link, k))",
@@ -80,7 +80,7 @@ func (l linkRows) selectFiles(ctx context.Context, link bodies.LinkID, condition
 		return files, err
 	}
 
-	// No agent of data format 8 has scanned a link of this bucket.
+	// The links of this bucket were last scanned in data format 7.
 	err = l.query(ctx, "SELECT k, size, modified, stamp, NULL, NULL FROM framedb_linked"+filter, args, read)
 	return files, err
 }
@@ -220,7 +220,7 @@ func (l linkRows) SaveState(ctx context.Context, link bodies.LinkID, state []byt
 }
 
 func (l linkRows) Forget(ctx context.Context, link bodies.LinkID) error {
-	if err := l.Prepare(ctx); err != nil { // an older agent has created only some of the tables
+	if err := l.Prepare(ctx); err != nil { // a bucket of data format 7 has only some of the tables
 		return err
 	}
 

@@ -29,7 +29,7 @@ type Config struct {
 	PoolSize int
 	// Exclusive declares that no other program writes to data_table. A changed row is then
 	// reported as ErrCorrupt. Without Exclusive, a changed row is served as Foreign, because
-	// an old client's UPDATE looks the same as an accidental change. In that case only the
+	// another program's UPDATE looks the same as an accidental change. In that case only the
 	// database's own checksums protect stored rows. Rows that were never stored through this
 	// package are always served.
 	Exclusive bool

@@ -47,8 +47,8 @@ func (b *Backend) ListSorted(ctx context.Context, opts objects.ListOptions) (obj
 	return page, err
 }
 
-// skipFrames returns the key after which a listing continues at a frame that an old client
-// wrote. It seeks past all frames of the source, unless objects have keys among them.
+// skipFrames returns the key after which a listing continues at a frame that the first
+// FrameDB stored. It seeks past all frames of the source, unless objects have keys among them.
 func (b *Backend) skipFrames(ctx context.Context, after string) (string, error) {
 	frame, _, ok := wire.ParseDataKey(after)
 	if !ok {

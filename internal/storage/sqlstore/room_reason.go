@@ -2,8 +2,8 @@ package sqlstore
 
 import "context"
 
-// framedb_room_reason has one row with Disk.WhyFull, for the clients that the room refuses. It is no column
-// of framedb_room, because older agents could not insert into a wider table. It exists only once a disk
+// framedb_room_reason has one row with Disk.WhyFull, for the clients that the room refuses. It is a table
+// of its own, because stored databases have framedb_room without such a column. It exists only once a disk
 // has been nearly full.
 const createRoomReason = "CREATE TABLE IF NOT EXISTS framedb_room_reason (id TINYINT NOT NULL PRIMARY KEY," +
 	" reason VARCHAR(500) NOT NULL, measured BIGINT NOT NULL) ENGINE = MEMORY"

@@ -43,7 +43,7 @@ func (c *camera) offer(f *frame, use sharedmem.Use, length int) (*net.UnixConn, 
 	must(c.t, err)
 	c.t.Cleanup(func() { nc.Close() })
 	packet := make([]byte, sharedmem.MaxPacket)
-	nc.Write((&sharedmem.Hello{Version: sharedmem.NewestVersion | sharedmem.FeatureWriters}).Append(nil))
+	nc.Write((&sharedmem.Hello{Version: sharedmem.Version | sharedmem.FeatureWriters}).Append(nil))
 	_, err = nc.Read(packet)
 	must(c.t, err)
 	offer := sharedmem.Offer{Use: use, Cluster: wire.ClusterName(c.home.name), Values: []sharedmem.Value{{Key: f.key(), Length: uint32(len(f.data))}}}

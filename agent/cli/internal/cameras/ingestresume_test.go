@@ -11,21 +11,7 @@ import (
 	"github.com/framedb/framedb/agent/cli/internal/clitest"
 	"github.com/framedb/framedb/agent/cli/internal/command"
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/client/wire"
 )
-
-func TestResumeStartsNoRunAtAnOlderAgent(t *testing.T) {
-	f := newFakeAPI(t)
-	f.On("PUT /v1/runs/cam-1", clitest.Failure(wire.InField("progress", wire.Errorf(wire.CodeUnknownField, "is unknown"))))
-	dir := files(t, map[string][]byte{"a.png": gray(1, 1)})
-	o := clitest.Fixture{API: f}.Run(t, "ingest", "--source", "cam-1", dir, "--resume", filepath.Join(dir, "progress.json"))
-	if o.Code != 4 || !strings.Contains(o.Stderr, "--resume: ") || !strings.Contains(o.Stderr, "upgrade the agent at http://agent") {
-		t.Errorf("exit %d: %s", o.Code, o.Stderr)
-	}
-	if calls := f.CallsWith("PUT /v1/runs/"); len(calls) != 1 || !strings.Contains(calls[0], `"progress":true`) {
-		t.Errorf("the agent got %q", calls)
-	}
-}
 
 // A limit on the size of files stands for the full disk. It holds for a whole process, so the
 // command runs in a child.

@@ -29,7 +29,7 @@ from ._storage.objects import Objects
 from ._storage.sets import local_member
 from ._transport import temporary
 from ._transport.client import Client, path
-from ._transport.replicas import confirmed, replicated
+from ._transport.replicas import replicated
 from ._transport.settings import DEFAULT_RETRY_FOR, Settings
 from ._values import Announcement, header_value
 from ._video.cameras import CameraCalls
@@ -180,7 +180,7 @@ class FrameDB(BucketCalls, InstanceCalls, LinkCalls, CameraCalls):
         headers = {"Idempotency-Key": header_value("request_id", request_id)} if request_id else {}
 
         response = self._client.request("POST", target, json_body=body, headers=headers)
-        (result,) = confirmed(response, replicas).json()["results"]
+        (result,) = response.json()["results"]
         return int(result["remaining"])
 
     def consume(

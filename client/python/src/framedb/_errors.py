@@ -7,7 +7,6 @@ from typing import Any
 _REMEDIES = {
     "unauthorized": "in Python, give the token's file in FRAMEDB_TOKEN_FILE or as token_file",
     "forbidden": "use a token with a higher role, or run as the agent's user on its node",
-    "method_not_allowed": "the agent may be older than this package: upgrade it",
     "no_leader": "look at `framedb status`: a majority of the voters must be up",
 }
 

@@ -109,9 +109,6 @@ class _Answer(Generic[T]):
         self._source, self._connection, self._response = source, connection, response
         self._cause_of_cut = cause_of_cut
         self._ended = self._closed = False
-        if "X-Framedb-Covers" not in response.headers:
-            self.close()
-            raise ConflictError("the agent cannot wait for a recording: upgrade it")
         covers = self._covers = json.loads(response.headers["X-Framedb-Covers"])
         self.start, self.end = _span(covers)
         self.gaps, self.more_gaps = [_span(gap) for gap in covers["gaps"]], int(covers.get("more_gaps", 0))
@@ -354,9 +351,6 @@ class Recording:
 
     def _cause_of_cut(self, answer: str) -> tuple[str, str]:
         """Return why the agent has stopped sending an answer, and the error's code. What it does not say is ""."""
-        if not answer:  # an older agent
-            return "", ""
-
         target = f"{self._path}/cut?{urlencode({'answer': answer})}"
         try:
             connection, response = self._client.current().open("GET", target, None, {}, _CUT_TIMEOUT)
@@ -375,9 +369,4 @@ class Recording:
         def send(agent: Agent) -> _Opened:
             return agent.open("GET", target, None, {}, timeout + _LONGEST_WAIT)
 
-        connection, response = self._client.run(send)
-        if "upright" in query and not json.loads(response.headers.get("X-Framedb-Covers", "{}")).get("upright"):
-            response.close()
-            connection.close()
-            raise ConflictError("the agent cannot turn a recording: upgrade it")
-        return connection, response
+        return self._client.run(send)

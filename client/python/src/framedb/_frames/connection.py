@@ -14,7 +14,7 @@ import time
 from collections.abc import Sequence
 from typing import Any, BinaryIO, TypeAlias, cast
 
-from .._errors import ConflictError, InvalidArgumentError, UnavailableError, error_from_json
+from .._errors import InvalidArgumentError, UnavailableError, error_from_json
 from .._transport.http import Agent, NoResponseError
 from .._transport.redis import read_exactly
 from .memory import Memory
@@ -49,14 +49,6 @@ def _encode_request(request: Request) -> str:
     return f'{unclosed},"meta":{meta}}}}}'
 
 
-class NoGroupsError(UnavailableError):
-    """The agent has no consumer groups. `error` is its response."""
-
-    def __init__(self, agent: Agent, error: Exception) -> None:
-        super().__init__(f"{agent.address} has no consumer groups: {error}")
-        self.error = error
-
-
 class NotAdmittedError(UnavailableError):
     """The consumer has to wait, as when a former version of its program is still connected."""
 
@@ -65,7 +57,7 @@ class ConsumerConnection:
     """One connection. Several threads may ask; each reads its own answer when its turn comes."""
 
     def __init__(self, agent: Agent, hello: Request, ends: RunEnds) -> None:
-        """Connect. Raises Error for a refusal, NoGroupsError and NoResponseError."""
+        """Connect. Raises Error for a refusal, and NoResponseError."""
         self.agent, self._ends = agent, ends
         self.broken = False
         self.last_seen = time.monotonic()  # when the agent last gave a sign of life
@@ -92,8 +84,6 @@ class ConsumerConnection:
                 raise NotAdmittedError(self.greeting["error"]["message"])
             if self.greeting.get("error"):
                 raise error_from_json(self.greeting["error"])
-            if hello.get("forward") and not self.greeting.get("forward"):
-                raise ConflictError(f"every agent must support stages: first upgrade the agent at {agent.address}")
         except (OSError, json.JSONDecodeError, http.client.HTTPException) as e:
             self.close()
             raise NoResponseError(agent, e, sent=True) from e
@@ -128,7 +118,7 @@ class ConsumerConnection:
                     f"a proxy at {self.agent.address} has dropped the header Upgrade",
                     remedy="let it pass Upgrade and Connection, as docs/consumer-protocol.md shows for nginx",
                 )
-            raise NoGroupsError(self.agent, error) if code in (404, 405) else error
+            raise error
 
     def _send(self, message: Request, payload: Sequence[memoryview] = ()) -> None:
         try:
@@ -158,9 +148,6 @@ class ConsumerConnection:
         Raises Error for a refusal, and NoResponseError if the connection breaks. After any other exception, such as
         Ctrl-C, the response may be partly read, so the caller must close the connection.
         """
-        if "forward" in request and request["forward"].get("data") and not self.greeting.get("data"):
-            raise ConflictError(f"every agent must support named data: first upgrade the agent at {self.agent.address}")
-
         self._retain()
         try:
             with self._write_lock:

@@ -243,7 +243,7 @@ class Data:
         if self.is_direct:
             with contextlib.suppress(NoRouteError):
                 return self._put_directly(source, sizes, announcement, share, replicas)
-        return self._put_by_agent(source, sizes, announcement, ack)
+        return relay.ingest(self._client, source, sizes, announcement, ack=ack)
 
     def _put_directly(
         self,
@@ -412,28 +412,6 @@ class Data:
                 self._client.request("GET", "/v1/groups", query={"cluster": cluster.name})
         return ""
 
-    def _put_by_agent(
-        self, source: str, sizes: dict[str, bytes | memoryview], announcement: Announcement, ack: str
-    ) -> str:
-        try:
-            return relay.ingest(self._client, source, sizes, announcement, ack=ack)
-        except InvalidArgumentError as e:
-            if e.code != "malformed" or (
-                announcement.time is None and not announcement.format and not announcement.meta
-            ):
-                raise
-        # The agent is older: its ingestion takes no time, format or meta.
-        if len(sizes) > 1:
-            raise PermissionDeniedError(
-                "a frame with several sizes and time, format or meta needs the Redis password",
-                remedy="set FRAMEDB_PASSWORD_FILE to a file that holds it, give one size, or upgrade the agent",
-            )
-        frame, (size, data) = self.next_frame(source), next(iter(sizes.items()))
-        for route in self.routes(source):
-            if route.ref_count > 0:
-                relay.put(self._client, source, route.tag, frame, size, data, announcement)
-        return frame
-
     def read(self, source: str, key: str) -> tuple[bytes | memoryview, str] | None:
         """Return the data of a frame in one size with its recorded format, or None. The data may be 0.6 s old."""
         if self.is_direct:
@@ -444,10 +422,10 @@ class Data:
     def _read_directly(self, source: str, key: str) -> tuple[bytes | memoryview, str] | None:
         if found := self._read_shared(source, lambda memory, master: memory.read(master, key)):
             data, has_expiry = found
-            if has_expiry is False or ((h := probe(data)) and key.endswith(f"__{h.width}x{h.height}")):
+            if not has_expiry or ((h := probe(data)) and key.endswith(f"__{h.width}x{h.height}")):
                 return data, ""
             expiry = self.route(source).cluster.run(lambda c: c.execute("PEXPIRETIME", key))
-            if expiry >= 0 or (expiry == -1 and has_expiry is None):  # else the key has changed since
+            if expiry >= 0:  # else the key has changed since
                 return data, recorded_format(expiry)
 
         def read(connection: Connection) -> tuple[bytes | memoryview, str] | None:

@@ -27,9 +27,8 @@ from .._fork import register
 from .pin import Pin
 
 _VERSION = 2
-FEATURE_WRITERS, _FEATURE_KEEP = 1 << 8, 1 << 9  # features, which are added to the version
+_FEATURE_WRITERS, _FEATURE_KEEP = 1 << 8, 1 << 9  # features, which are added to the version
 _RELEASE = 11  # a kind of packet
-WITH_FORMATS = 2  # the first version that knows which keys have a recorded format
 _MAX_PACKET = 64 << 10
 MAX_KEYS = 128
 _MAX_RELEASED = 1024
@@ -61,25 +60,26 @@ class Master(NamedTuple):
     port: int
 
 
-def dial(agent_socket: str, token: str, number: int, timeout: float) -> tuple[socket.socket, int]:
-    """Connect as the reader with this number, and return the protocol version too. Raises OSError."""
+def dial(agent_socket: str, token: str, number: int, timeout: float) -> socket.socket:
+    """Connect as the reader with this number. Raises OSError."""
     if not hasattr(socket, "AF_UNIX") or not hasattr(socket, "SOCK_SEQPACKET"):
         raise ConnectionError("this system has no sockets for shared memory")
     connection = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     try:
         connection.settimeout(timeout)
         connection.connect(agent_socket + ".shm")
-        connection.send(struct.pack("<BHQ", 1, _VERSION | FEATURE_WRITERS | _FEATURE_KEEP, number) + pack_string(token))
+        version = _VERSION | _FEATURE_WRITERS | _FEATURE_KEEP
+        connection.send(struct.pack("<BHQ", 1, version, number) + pack_string(token))
         welcome = connection.recv(_MAX_PACKET)
         if not welcome or welcome[0] != 2:
             raise ConnectionError("shared memory is unavailable")
-        version, length = struct.unpack_from("<HH", welcome, 1)
+        (length,) = struct.unpack_from("<H", welcome, 3)
         if length:
             raise ConnectionError(f"shared memory is unavailable: {welcome[5:].decode(errors='replace')}")
     except BaseException:
         connection.close()
         raise
-    return connection, version
+    return connection
 
 
 class Memory:
@@ -97,7 +97,7 @@ class Memory:
         self._flush_due: queue.SimpleQueue[None] = queue.SimpleQueue()  # unlike an Event, safe in finalizers
         self._last_request = time.monotonic()
         self._failed = False
-        self._socket, self._version = dial(agent_socket, token, self.number, timeout)
+        self._socket = dial(agent_socket, token, self.number, timeout)
         register(self)
 
     def frames(self, descriptions: list[dict[str, Any]]) -> list[memoryview]:
@@ -111,7 +111,7 @@ class Memory:
 
     def _view_of_loan(self, location: Location) -> memoryview:
         data = self._slice(location)
-        if location.length < _COPY_BELOW or not self._version & _FEATURE_KEEP:
+        if location.length < _COPY_BELOW:
             return memoryview(bytes(data))
         pinned = Pin(self._finish, location, data)
         view = pinned.view()
@@ -145,17 +145,15 @@ class Memory:
                     views[key] = self._view_of_pin(pin, location) if status == _IN_MEMORY else None
         return views
 
-    def read(self, master: Master, key: str) -> tuple[memoryview, bool | None] | None:
+    def read(self, master: Master, key: str) -> tuple[memoryview, bool] | None:
         """Return the value of a key that is written once, or None if the agent cannot give it.
 
-        The value may be up to 0.6 s old. The flag says whether the key had an expiry time, which may record a format;
-        older agents do not tell.
+        The value may be up to 0.6 s old. The flag says whether the key had an expiry time, which may record a format.
         """
-        reports_formats = self._version >= WITH_FORMATS
-        ((status, pin, location),) = self._request([key], master, [], _FORMATS * reports_formats)
+        ((status, pin, location),) = self._request([key], master, [], _FORMATS)
         if status & ~_FORMATTED != _IN_MEMORY:
             return None
-        return self._view_of_pin(pin, location), status >= _FORMATTED if reports_formats else None
+        return self._view_of_pin(pin, location), status >= _FORMATTED
 
     def _view_of_pin(self, pin: int, location: Location) -> memoryview:
         pinned = Pin(self.release, pin, self._slice(location))

@@ -29,7 +29,7 @@ def ingest(
         "time": _time(announcement),
         "format": announcement.format,
     }
-    text = json.dumps({name: value for name, value in fields.items() if value})  # older agents refuse unknown fields
+    text = json.dumps({name: value for name, value in fields.items() if value})
     head = (f'{text[:-1]}, "meta": {announcement.meta}}}' if announcement.meta else text).encode()
     total = sum(len(data) for data in sizes.values())
     head = len(head).to_bytes(4, "big") + total.to_bytes(4, "big") + head
@@ -45,17 +45,6 @@ def ingest(
         if result.get("frame"):
             return str(result["frame"])
     raise error_from_json({"code": "outcome_unknown", "message": "the agent returned no result for the frame"})
-
-
-def put(
-    client: Client, source: str, tag: str, frame: str, size: str, data: bytes | memoryview, announcement: Announcement
-) -> None:
-    """Store a frame with one size on one node tag, including its time, format and meta."""
-    headers = {"Content-Type": "application/octet-stream"}
-    if announcement.meta:
-        headers["X-Framedb-Frame-Meta"] = announcement.meta.encode().decode("latin-1")  # a character for each byte
-    query = {"node_tag": tag, "time": _time(announcement), "format": announcement.format}
-    client.request("PUT", path("frames", source, frame, size), query=query, body=data, headers=headers, once=True)
 
 
 def _time(announcement: Announcement) -> str:

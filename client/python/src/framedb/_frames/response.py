@@ -17,7 +17,7 @@ def decode_response(line: bytes) -> dict[str, Any]:
     """Return an answer. Raises ValueError if it is not JSON.
 
     Bytes that are not UTF-8 become U+FFFD. Metadata that Python cannot decode, because it is nested too deeply or
-    has a huge number, stays JSON text. Only agents of older versions pass such metadata on.
+    has a huge number, stays JSON text. A writer can put such metadata into Redis.
     """
     text = line.decode(errors="replace")
     try:

@@ -13,7 +13,7 @@ from datetime import datetime
 from types import TracebackType
 from typing import Any, TypeVar
 
-from .._errors import ConflictError, Error, NotFoundError, OutcomeUnknownError, RunFailedError, UnavailableError
+from .._errors import ConflictError, Error, OutcomeUnknownError, RunFailedError, UnavailableError
 from .._transport.client import Backoff, Client, path
 from .._values import Announcement
 from . import relay
@@ -174,13 +174,8 @@ class Run:
     def _update(self, wait: float, retry_for: float = _UNREACHABLE_TIMEOUT, **extra: int) -> None:
         """Send the run's state and note the answer."""
         target, query, body = path("runs", self._source), {"wait": f"{wait}s"}, {**self._request, **extra}
-        try:
-            ask = self._client.request
-            state = self._retry(lambda: ask("PUT", target, query=query, json_body=body, own_ids=True), retry_for).json()
-        except NotFoundError as e:
-            if e.field:
-                raise
-            raise ConflictError(f"every agent must support runs: {e}", remedy="upgrade the agents") from None
+        ask = self._client.request
+        state = self._retry(lambda: ask("PUT", target, query=query, json_body=body, own_ids=True), retry_for).json()
         with self._lock:
             previous = self._state
             if previous.get("state") == "running":

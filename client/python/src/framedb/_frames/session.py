@@ -14,7 +14,7 @@ from .._errors import ConflictError, Error, UnavailableError, invalid
 from .._fork import register
 from .._transport.client import Backoff, Client, final_error
 from .._transport.http import Agent, NoResponseError
-from .connection import ConsumerConnection, Delivered, NoGroupsError, NotAdmittedError, Request
+from .connection import ConsumerConnection, Delivered, NotAdmittedError, Request
 from .run_ends import RunEnds
 
 _log = logging.getLogger("framedb")
@@ -24,7 +24,6 @@ _WATCH_INTERVAL = 0.5  # seconds between two looks at a connection
 _MAX_SILENCE = 2.5  # seconds of silence after which an agent is probed
 _PROBE_TIMEOUT = 2.0  # seconds for that probe
 _LOCAL_CHECK_INTERVAL = 2.0  # seconds between two looks for this machine's agent
-_STAGES_FORMAT = 4  # the first data format with stages
 _TRANSIENT = ("overloaded", "unavailable", "outcome_unknown", "disk_full", "no_leader")
 
 
@@ -144,7 +143,7 @@ class Session:
                 if (connection := self._connection) and not connection.broken:
                     return connection
                 try:
-                    return self._dial_any()
+                    return self._dial(self._client.current())
                 except NotAdmittedError as e:
                     if str(e) != str(self._last_error):
                         _log.warning("waiting: %s", e)
@@ -163,21 +162,7 @@ class Session:
                 return None
             backoff.wait()
 
-    def _dial_any(self) -> ConsumerConnection:
-        """Connect to the client's agent or, if that has no groups, to another one."""
-        try:
-            return self._dial(self._client.current())
-        except NoGroupsError as e:
-            for agent in self._client.agents():
-                with contextlib.suppress(NoGroupsError, NoResponseError):
-                    return self._dial(agent)
-            if "resumed" in self._spec:
-                raise  # until an agent with groups is back
-            raise e.error from None
-
     def _dial(self, agent: Agent) -> ConsumerConnection:
-        if self._spec.get("forward") and "resumed" not in self._spec:
-            _check_stages(agent)
         with self._state_lock:
             self._connection, hello = None, {**self._spec, "held": sorted(self.held)}
         connection = ConsumerConnection(agent, hello, self.ends)
@@ -220,7 +205,7 @@ class Session:
 
     def _move_to_local(self) -> None:
         connection, agent, self._local = self._connection, self._local, None
-        if connection and agent and _may_move_to_local(connection):
+        if connection and agent and not connection.agent.address.socket:
             self._move(connection, agent)
 
     def _find_local(self) -> None:
@@ -280,14 +265,9 @@ def leave_request(acknowledged: list[str]) -> Request:
     return {"ack": acknowledged, "nack": ["*"], "unused": True}
 
 
-def _may_move_to_local(connection: ConsumerConnection) -> bool:
-    """Report whether a line leads to another machine. An older agent would take the consumer's frames away."""
-    return not connection.agent.address.socket and bool(connection.greeting.get("movable"))
-
-
 def _watch_interval(connection: ConsumerConnection) -> float:
     """Return the seconds until the next check. A request that waits notices the connection's end itself."""
-    if connection.is_waiting() and not _may_move_to_local(connection):
+    if connection.is_waiting() and connection.agent.address.socket:
         return max(_WATCH_INTERVAL, connection.last_seen + _MAX_SILENCE - time.monotonic())
     return _WATCH_INTERVAL
 
@@ -301,7 +281,7 @@ def _watch(reference: weakref.ref[Session], connection: ConsumerConnection, cons
         if (
             time.monotonic() - checked_at > _LOCAL_CHECK_INTERVAL
             and not connection.broken
-            and _may_move_to_local(connection)
+            and not connection.agent.address.socket
         ):
             session._find_local()
             checked_at = time.monotonic()
@@ -315,15 +295,3 @@ def _watch(reference: weakref.ref[Session], connection: ConsumerConnection, cons
             return  # the next request finds out why
         del session
         backoff.wait()
-
-
-def _check_stages(agent: Agent) -> None:
-    """Raise ConflictError for an agent without stages, which would create a plain group before it is found out."""
-    try:
-        status = agent.request("GET", "/v1/status?brief=true", timeout=_PROBE_TIMEOUT).json()
-    except Error:
-        return  # the agent's greeting decides
-
-    for member in status.get("members") or ():
-        if member["name"] == status["node"] and member["alive"] and member.get("data_format", 0) < _STAGES_FORMAT:
-            raise ConflictError(f"every agent must support stages: first upgrade the agent at {agent.address}")

@@ -25,7 +25,7 @@ from .._errors import Error, OutcomeUnknownError
 from .._libc import HUGE_PAGE, use_huge_pages
 from .._transport.http import Agent
 from .._transport.redis import FileCopy
-from .memory import FEATURE_WRITERS, MAX_KEYS, WITH_FORMATS, Master, dial, pack_string
+from .memory import MAX_KEYS, Master, dial, pack_string
 
 T = TypeVar("T")
 
@@ -64,7 +64,7 @@ class _Outbox:
         import fcntl
 
         with contextlib.ExitStack() as opened:
-            self._socket, self._version = dial(agent.address.socket, agent.token, 0, _TIMEOUT)
+            self._socket = dial(agent.address.socket, agent.token, 0, _TIMEOUT)
             opened.enter_context(self._socket)
             file = os.memfd_create("framedb-outbox", os.MFD_CLOEXEC | os.MFD_ALLOW_SEALING)
             opened.callback(os.close, file)
@@ -76,8 +76,6 @@ class _Outbox:
             self.close = weakref.finalize(self, opened.pop_all().close)
 
     def wanted(self, cluster: str, source: str) -> list[str]:
-        if not self._version & FEATURE_WRITERS:
-            return []
         self._socket.send(bytes([_SIZES_REQUEST]) + pack_string(cluster) + pack_string(source))
         response, offset, sizes = self._receive(_SIZES_RESPONSE), 3, []
         while offset < len(response):
@@ -88,8 +86,6 @@ class _Outbox:
 
     def offer(self, offer: Offer, values: Mapping[str, bytes | memoryview]) -> bytes:
         """Send an offer. Return the descriptor, if the agent keeps the values."""
-        if offer.purpose and not self._version & FEATURE_WRITERS:
-            raise ConnectionError("the agent is too old for this offer")
         self._reserve(sum(memoryview(value).nbytes for value in values.values()))
         self._memory.seek(0)
         lengths = [pack_string(key) + struct.pack("<I", self._memory.write(value)) for key, value in values.items()]
@@ -105,7 +101,7 @@ class _Outbox:
             self._socket.send(packet)
         else:
             socket.send_fds(self._socket, [packet], [self._file])
-            self._agent_has_file = bool(self._version & FEATURE_WRITERS)
+            self._agent_has_file = True
         if offer.purpose != FOR_LOCAL_SOURCE:
             return b""
         self._socket.settimeout(_DESCRIPTOR_TIMEOUT)
@@ -132,7 +128,7 @@ class _Outbox:
         return copies
 
     def commit(self, offer: Offer, mark: int | None) -> None:
-        stored = 0 if mark is None else 2 if offer.format_recorded and self._version >= WITH_FORMATS else 1
+        stored = 0 if mark is None else 2 if offer.format_recorded else 1
         self._socket.send(struct.pack("<BBQ", _COMMIT, stored, mark or 0))
         if offer.purpose != FOR_LOCAL_SOURCE:
             self._receive(_ANSWER)  # the file is free again

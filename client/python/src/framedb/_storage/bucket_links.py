@@ -145,12 +145,7 @@ class LinkCalls:
         bucket, _, prefix = folder.partition("/")
         patterns = [exclude] if isinstance(exclude, str) else list(exclude)
         spec = {"folder": prefix, "origin": _origin(origin), "exclude": patterns, "shared": shared, "node": node}
-
-        # An older agent refuses these fields, even if they are empty.
-        if followed := _directories(follow_symlinks):
-            spec["follow_symlinks"] = followed
-        if not default_excludes:
-            spec["no_default_excludes"] = True
+        spec |= {"follow_symlinks": _directories(follow_symlinks), "no_default_excludes": not default_excludes}
 
         target, query = path("buckets", bucket, "links"), {"wait": f"{round(wait * 1000)}ms"}
         created = self._client.request("POST", target, json_body=spec, query=query, wait=wait).json()["links"]

@@ -55,7 +55,7 @@ def _bucket(fields: dict[str, Any]) -> Bucket:
 
 
 def _given(**options: Any) -> dict[str, Any]:
-    """Return the options that are set. An older agent refuses a field that it does not know."""
+    """Return the options that are set."""
     return {name: value for name, value in options.items() if value}
 
 

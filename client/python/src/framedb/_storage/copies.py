@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping
 from .._errors import ConflictError, NotFoundError, PermissionDeniedError
 from .._transport.client import Client
 from .._transport.http import Agent
-from .._transport.replicas import confirmed, replicated
+from .._transport.replicas import replicated
 from .object_values import ObjectInfo, is_conditional
 
 MEMBER_SUFFIX = re.compile(r"(?<=.)-redis-node-(0|[1-9][0-9]*)\Z")
@@ -28,7 +28,7 @@ def copy(client: Client, source: str, target: str, condition: Mapping[str, str],
     def send(agent: Agent) -> ObjectInfo:
         # An iterator makes the request an upload, whose answer may take longer than the timeout.
         response = agent.request("PUT", target, iter(()), headers, client.settings.timeout)
-        return ObjectInfo.of(confirmed(response, replicas).json())
+        return ObjectInfo.of(response.json())
 
     return client.run(send, mutates=True, once=is_conditional(headers))
 

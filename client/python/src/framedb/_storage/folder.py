@@ -62,13 +62,7 @@ class Folder:
 
     def _open(self, agent: Agent) -> tuple[Agent, Any, http.client.HTTPResponse]:
         query = urlencode({"prefix": self._prefix, "after": self._after, "crc32": "true"})
-        try:
-            return agent, *agent.open("GET", f"{self._target}?{query}", None, {}, self._client.settings.timeout)
-        except NotFoundError as e:
-            if e.field:
-                raise
-            remedy = "upgrade it, or use list and get"
-            raise Error(f"the agent at {agent.address} cannot send a folder", code="not_found", remedy=remedy) from e
+        return agent, *agent.open("GET", f"{self._target}?{query}", None, {}, self._client.settings.timeout)
 
     def _recover(self, broken: BrokenTarError) -> Iterator[tuple[dict[str, Any], bytes]]:
         """Move past the object that has ended a tar, if another tar would fail too. Raise a lasting failure."""

@@ -81,10 +81,7 @@ class InstanceCalls:
         With `copies=3`, three nodes of the tag each keep all data. The default `password` is the deployment's.
         Raises ConflictError if the ID is taken, or if the tag lacks the nodes.
         """
-        spec: dict[str, Any] = {"framedb_id": framedb_id, "node_tag": node_tag, "password": password}
-        if copies != 1:  # an older agent refuses the field
-            spec["copies"] = copies
-
+        spec = {"framedb_id": framedb_id, "node_tag": node_tag, "password": password, "copies": copies}
         return self._change_storage("POST", path("storage"), spec, wait)
 
     def update_storage(self, framedb_id: str, *, copies: int, wait: float = 120.0) -> PersistentInstance:

@@ -13,7 +13,7 @@ _WRITABLE = (
 )
 _UNREACHABLE = (
     "this program cannot reach the stored file in {}: "
-    "let it enter the agent's data directory, upgrade an agent of data format 6, "
+    "let it enter the agent's data directory, "
     "or mount the agent's bodies and cache read-only at the agent's paths"
 )
 NO_ORIGINAL = (

@@ -15,7 +15,7 @@ from urllib.parse import quote, unquote
 from .._errors import Error, NotFoundError, invalid
 from .._transport.client import Client, path
 from .._transport.http import DESCRIPTOR_HEADER, Agent, Response, read_body
-from .._transport.replicas import confirmed, replicated
+from .._transport.replicas import replicated
 from .._values import header_text
 from . import connection as local_connection
 from .folder import Folder
@@ -268,7 +268,7 @@ class Objects:
         target = replicated(self._object_path(key), replicas)
         return Upload(
             put_whole=lambda content: self._put(key, content, headers, None, replicas),
-            begin_stream=partial(StreamedPut.begin, self._client, target, headers, replicas),
+            begin_stream=partial(StreamedPut.begin, self._client, target, headers),
             check_cancelled=self._check_cancelled,
             spool_limit=spool_limit,
         )
@@ -337,22 +337,13 @@ class Objects:
         with found.file or contextlib.nullcontext():
             return _original_path(found, key, resources)
 
-    def _head(self, target: str, headers: Mapping[str, str]) -> Response:
-        """Send a HEAD request. An older agent's refusal has no message, so a listing explains a bad instance."""
-        try:
-            return self._client.request("HEAD", target, headers=headers)
-        except Error as e:
-            if e.field == "framedb_id":
-                self._client.request("GET", self._base, query={"limit": 1})
-            raise
-
     def _find_file(self, key: str, checksum: str, wish: str) -> Response:
         """Return the answer to a HEAD request, with the object's file if the agent passes one."""
         condition = {"If-Match": etag("checksum", checksum)} if checksum else {}
         target = self._object_path(key)
 
         while True:
-            response = self._head(target, {**condition, DESCRIPTOR_HEADER: wish})
+            response = self._client.request("HEAD", target, headers={**condition, DESCRIPTOR_HEADER: wish})
             if response.headers.get(DESCRIPTOR_HEADER) != "pending":
                 return response
 
@@ -394,7 +385,7 @@ class Objects:
     def exists(self, key: str) -> bool:
         """Report whether a key has an object, even a damaged one. Raises NotFoundError for a missing instance."""
         try:
-            self._head(self._object_path(key), {})
+            self._client.request("HEAD", self._object_path(key))
         except Error as e:
             if isinstance(e, NotFoundError) and e.field == "key":
                 return False
@@ -404,7 +395,7 @@ class Objects:
 
     def stat(self, key: str) -> ObjectInfo:
         """Return an object's metadata. Raises NotFoundError."""
-        headers = self._head(self._object_path(key), {}).headers
+        headers = self._client.request("HEAD", self._object_path(key)).headers
         user = {
             name.lower().removeprefix("x-framedb-meta-"): header_text(value)
             for name, value in headers.items()
@@ -522,7 +513,7 @@ class Objects:
     def delete(self, key: str, *, replicas: int | None = None, if_match: str | None = None) -> None:
         """Delete an object. `replicas` and `if_match` are those of `put`. Raises NotFoundError."""
         target, condition = replicated(self._object_path(key), replicas), condition_headers(False, if_match)
-        confirmed(self._client.request("DELETE", target, headers=condition, once=bool(condition)), replicas)
+        self._client.request("DELETE", target, headers=condition, once=bool(condition))
 
     def storage_options(self) -> dict[str, Any]:
         """Return the options with which pandas and s3fs reach `s3://<instance>/` at the agent's S3 endpoint.

@@ -11,7 +11,7 @@ from urllib.parse import quote
 from .._errors import InvalidArgumentError, PermissionDeniedError, invalid
 from .._transport.client import Client
 from .._transport.http import Agent
-from .._transport.replicas import confirmed, replicated
+from .._transport.replicas import replicated
 from . import connection as local_connection
 from .object_values import ObjectInfo, Progress, as_bytes, is_conditional
 
@@ -41,7 +41,7 @@ class Put:
         self._client, self._instance, self._key = client, instance, key
         self._content, self._headers, self._progress = content, headers, progress
         self._start, self._size = _measure(content)
-        self._replicas, self._query = replicas, replicated("", replicas)
+        self._query = replicated("", replicas)
         self._check_cancelled = check_cancelled
 
     def run(self) -> ObjectInfo:
@@ -77,7 +77,7 @@ class Put:
         body = _chunks(self._content, self._size, self._progress, self._check_cancelled)
 
         response = agent.request("PUT", target, body, headers, self._client.settings.timeout, once=self._start is None)
-        return ObjectInfo.of(confirmed(response, self._replicas).json())
+        return ObjectInfo.of(response.json())
 
     def _rewind(self) -> None:
         self._check_cancelled()

@@ -15,7 +15,6 @@ from .._fork import register
 from .._transport.client import Client, final_error
 from .._transport.http import Agent, NoResponseError, Response
 from .._transport.patience import patient_response
-from .._transport.replicas import confirmed
 from .object_values import ObjectInfo
 from .spool import Spool
 
@@ -129,8 +128,8 @@ class Upload:
 class StreamedPut:
     """One PUT with a chunked body, on a connection of its own."""
 
-    def __init__(self, client: Client, agent: Agent, replicas: int | None) -> None:
-        self._client, self._agent, self._replicas = client, agent, replicas
+    def __init__(self, client: Client, agent: Agent) -> None:
+        self._client, self._agent = client, agent
         try:
             self._socket = agent.dial(client.settings.timeout)
         except OSError as e:
@@ -138,11 +137,11 @@ class StreamedPut:
         self._response = patient_response(agent.is_alive)(self._socket, "PUT")
 
     @classmethod
-    def begin(cls, client: Client, target: str, headers: Mapping[str, str], replicas: int | None) -> StreamedPut:
+    def begin(cls, client: Client, target: str, headers: Mapping[str, str]) -> StreamedPut:
         """Return a put that an agent has admitted. No byte is sent before that, so a busy agent can be asked again."""
 
         def attempt(agent: Agent) -> StreamedPut:
-            put = cls(client, agent, replicas)
+            put = cls(client, agent)
             try:
                 put._ask(target, headers)
             except BaseException as e:
@@ -182,7 +181,7 @@ class StreamedPut:
         """End the body, which stores the object."""
         with self._failing(is_complete=True):
             self._send(b"0\r\n\r\n")
-            return ObjectInfo.of(confirmed(self._answer(), self._replicas).json())
+            return ObjectInfo.of(self._answer().json())
 
     def close(self) -> None:
         """Close the connection."""

@@ -115,7 +115,7 @@ def _is_supported() -> bool:
 
 
 def _upgrade(sock: socket.socket, instance: str, headers: Mapping[str, str]) -> bool:
-    """Report whether the agent has switched to the protocol. An older agent answers 404."""
+    """Report whether the agent has switched to the protocol."""
     fields = {**headers, "Connection": "Upgrade", "Upgrade": _PROTOCOL}
     lines = [f"GET {instance.removesuffix('objects')}connection HTTP/1.1"]
     lines += [f"{name}: {value}" for name, value in fields.items()]

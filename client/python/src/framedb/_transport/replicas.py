@@ -7,7 +7,6 @@ import time
 
 from .._errors import OutcomeUnknownError, UnavailableError, invalid
 from .cluster import Cluster
-from .http import Response
 from .redis import Connection, RedisError
 
 _LIMIT = 10.0  # seconds for a small write
@@ -71,14 +70,3 @@ def _has_online_replica(connection: Connection) -> bool:
     if b"role:master" not in info:
         raise ConnectionError("the master has become a replica")
     return any(int(lag) < _MAX_LAG for lag in _ONLINE_REPLICA.findall(info))
-
-
-def confirmed(response: Response, replicas: int | None) -> Response:
-    """Return a response that confirms the replicas. An older agent ignores the query, and confirms none."""
-    if replicas and int(response.headers.get("X-Framedb-Replicas") or 0) < replicas:
-        raise UnavailableError(
-            "the master has the write, but the agent has not waited for replicas",
-            field="replicas",
-            remedy="upgrade the agent",
-        )
-    return response

@@ -5,7 +5,6 @@ from __future__ import annotations
 import functools
 from collections.abc import Callable, Iterator
 
-from ..._errors import ConflictError
 from ..answers.file_checkpoints import FileCheckpoints
 from ..lines.saved_lines import hash_of_pieces
 from ..rows import Rows
@@ -84,13 +83,8 @@ class FileSync:
 
         It cancels the answer for a file of another folder only if a present input could take it.
         """
-        try:
-            takes_all = with_absent or (keys is None and self._agent.awaits_earlier_steps())
-            doomed = set(self._answers_for(self._agent.chosen_inputs(keys), keys, takes_all))
-        except ConflictError as e:
-            if keys is not None or e.field != "checkpoint_dir":
-                raise
-            doomed = set(self._answers_for(self._agent.inputs(), None, True))  # an older agent cannot list all inputs
+        takes_all = with_absent or (keys is None and self._agent.awaits_earlier_steps())
+        doomed = set(self._answers_for(self._agent.chosen_inputs(keys), keys, takes_all))
         return functools.partial(self.folder.cancel, doomed)
 
     def _answers_for(

@@ -69,7 +69,7 @@ class Restorer:
         return bool(self.directory.agent.request("GET", "").get("done", 0) >= len(keys))  # not so after a `redo`
 
     def _complete(self, version: str) -> None:
-        """Add to the results that exist, which an older agent or a reader's token still gives."""
+        """Add to the results that exist, which a reader's token still gives."""
         try:
             self._check_kind(version)
             self.directory.drop_superseded(version)
