@@ -5,6 +5,7 @@ import (
 	"compress/gzip"
 	"io"
 	"net/http"
+	"slices"
 	"testing"
 
 	"github.com/framedb/framedb/client/objects"
@@ -32,11 +33,11 @@ func TestContentEncodingIsPreserved(t *testing.T) {
 				t.Errorf("%s %s: header %v", method, key, r.header)
 			}
 		}
-		if got := readByGo(t, base+corpus+"/"+key, ""); got != "plain text" {
+		if got := readByGo(t, base+corpus+"/"+key); got != "plain text" {
 			t.Errorf("%s reads %q by a client that decodes", key, got)
 		}
 	}
-	if got := readByGo(t, base+corpus+"/page", objects.SumOf(packed.Bytes()).ETag()); got != "plain text" {
+	if got := readByGo(t, base+corpus+"/page", "If-Match", objects.SumOf(packed.Bytes()).ETag()); got != "plain text" {
 		t.Errorf("with If-Match: got %q, want the decoded text", got)
 	}
 	a.do("PUT", corpus+"/page", "plain", "Content-Encoding", "identity").want(t, 200)
@@ -46,7 +47,7 @@ func TestContentEncodingIsPreserved(t *testing.T) {
 }
 
 // readByGo reads as Go's client does by itself.
-func readByGo(t *testing.T, url, ifMatch string) string {
+func readByGo(t *testing.T, url string, header ...string) string {
 	t.Helper()
 	transport := &http.Transport{}
 	defer transport.CloseIdleConnections()
@@ -54,8 +55,8 @@ func readByGo(t *testing.T, url, ifMatch string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if ifMatch != "" {
-		req.Header.Set("If-Match", ifMatch)
+	for pair := range slices.Chunk(header, 2) {
+		req.Header.Set(pair[0], pair[1])
 	}
 	res, err := transport.RoundTrip(req)
 	if err != nil {

@@ -126,10 +126,26 @@ func TestManyObjectsOfABucket(t *testing.T) {
 	b := manyBucket{url: a.URL, store: objects.New(rest(t, a.URL, "corpus")), files: files, origin: origin}
 
 	t.Run("a get answers each key in its place", b.testGet)
+	t.Run("Go's plain client reads a linked file", b.testPlainGoClient)
 	t.Run("a stream fills several groups", b.testGroups)
 	t.Run("a bad entry fails alone", b.testBadEntries)
 	t.Run("a broken stream keeps its complete entries", b.testBrokenStreams)
 	t.Run("the headers apply to each object", b.testHeaders)
+}
+
+// The agent treats each User-Agent alike, whichever encoding it accepts.
+func (b manyBucket) testPlainGoClient(t *testing.T) {
+	info, err := b.store.Stat(t.Context(), "in/a")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	target := b.url + "/v1/framedbs/corpus/objects/in%2Fa"
+	for _, header := range [][]string{{"Accept-Encoding", "identity"}, {"If-Match", info.Sum.ETag()}} {
+		if got := readByGo(t, target, header...); got != "linked" {
+			t.Errorf("with %q: got %q, want the file", header, got)
+		}
+	}
 }
 
 func (b manyBucket) testGet(t *testing.T) {
