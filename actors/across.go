@@ -24,18 +24,9 @@ func (a *Actors) hostMembers() {
 	}
 	a.spread = spread.Config{
 		Node: a.cfg.Node, Store: a.cfg.Store, Network: a.cfg.Network, Local: a.cfg.Driver, Host: host,
-		Able: a.eligibleHosts, ServeTag: a.tags.Point, Logger: a.log,
+		Alive: a.cfg.Alive, ServeTag: a.tags.Point, Logger: a.log,
 	}
 	a.runner = spread.NewRunner(a.spread)
-}
-
-func (a *Actors) eligibleHosts() map[wire.NodeName]bool {
-	required, _ := (&wire.ClusterSpec{AcrossNodes: true}).RequiredVersion()
-	eligible, versions := map[wire.NodeName]bool{}, a.cfg.SpecVersions()
-	for name, alive := range a.cfg.Alive() {
-		eligible[name] = alive && versions[name] >= required
-	}
-	return eligible
 }
 
 // driverOf returns the driver with which this node manages a cluster that it owns.

@@ -74,8 +74,6 @@ type Config struct {
 	// MayTakeOver reports whether this leader may give a node's work to another; see
 	// raftstore.Store.MayTakeOver. Nil means that it may.
 	MayTakeOver func(from wire.NodeName) bool
-	// SpecVersions returns the wire.SpecVersion of each agent. Nil means version 0 for all.
-	SpecVersions func() map[wire.NodeName]int
 	// Ownership holds the timing of takeovers. The zero value means DefaultOwnership.
 	Ownership Ownership
 
@@ -149,9 +147,6 @@ type Actors struct {
 func New(cfg Config) (*Actors, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
-	if cfg.SpecVersions == nil {
-		cfg.SpecVersions = func() map[wire.NodeName]int { return nil }
 	}
 	if cfg.Timing == (instance.Timing{}) {
 		cfg.Timing = instance.DefaultTiming()

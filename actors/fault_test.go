@@ -315,17 +315,3 @@ func TestMetricsAreRegisteredAndRemoved(t *testing.T) {
 		t.Errorf("%d metrics are left after the end", len(families))
 	}
 }
-
-func TestAdoptionWaitsForOlderAgents(t *testing.T) {
-	t.Parallel()
-	d, newer := newFaultyDriver(), spec(1)
-	newer.Kubernetes.PriorityClass = "video"
-	if err := d.Apply(t.Context(), "found", newer); err != nil {
-		t.Fatal(err)
-	}
-	fx := newFixture(t, d).start()
-	_, err := fx.Synchronize(t.Context(), true)
-	if !errors.Is(err, wire.ErrConflict) || !strings.Contains(err.Error(), "agents on "+string(fx.node)) || fx.store.cluster("found").Name != "" {
-		t.Errorf("got %v, want a refusal that names the agent", err)
-	}
-}

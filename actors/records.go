@@ -162,12 +162,6 @@ func (a *Actors) DataLosses() map[wire.ClusterName]instance.DataLoss {
 	return all
 }
 
-// allSupportDataLoss reports whether all agents know wire.ClusterStatus.DataLoss, which has the same
-// version as across_nodes.
-func (a *Actors) allSupportDataLoss() bool {
-	return a.cfg.Store.View().CheckSpecVersion(&wire.ClusterSpec{AcrossNodes: true}, a.cfg.SpecVersions()) == nil
-}
-
 // SkippedSettings returns, for each cluster of this node, the settings that its servers lack.
 func (a *Actors) SkippedSettings() map[wire.ClusterName][]string {
 	all := map[wire.ClusterName][]string{}

@@ -18,7 +18,7 @@ import (
 // This node becomes the owner of node-bound clusters. It does not import leftovers, or
 // node-bound clusters whose tag it lacks.
 //
-// Errors: ErrConflict (the node lacks the tag, or an agent is too old), ErrUnavailable (an
+// Errors: ErrConflict (the node lacks the tag), ErrUnavailable (an
 // observation failed), or an error of the store or of ctx. The names are valid even if a
 // step after the listing fails.
 func (a *Actors) Synchronize(ctx context.Context, adopt bool) ([]wire.ClusterName, error) {
@@ -124,9 +124,6 @@ func (a *Actors) adopt(ctx context.Context, f deploy.Found) error {
 		return fmt.Errorf("%w: observe cluster %s: %w", wire.ErrUnavailable, f.Name, err)
 	} else if !now.Exists {
 		return nil
-	}
-	if err := view.CheckSpecVersion(&f.Spec, a.cfg.SpecVersions()); err != nil {
-		return fmt.Errorf("adopt cluster %s: %w", f.Name, err)
 	}
 	cmd := state.ImportCluster{Name: f.Name, Spec: f.Spec}
 	if a.cfg.Driver.NodeBound() {

@@ -25,8 +25,8 @@ func startActors(_ context.Context, a *agent) error {
 		},
 		Objects: sweeper{a.objects, a.clocks, a.isIdle}, Counts: &instance.Counts{Registerer: a.metrics, Counters: a.counters, SumGroupMetrics: a.cfg.SumGroupMetrics}, Ingest: a.ingest.intake.Actor, Record: a.record, Move: a.mover.Run,
 		Leader: a.isLeader, Alive: a.alive, Answers: a.responds,
-		SpecVersions: specs{a}.Versions, MayTakeOver: a.store.MayTakeOver,
-		Logger: a.log, Registerer: a.metrics, Crashes: a.crashes, Timing: config.ExtraOf(&a.cfg).Timing,
+		MayTakeOver: a.store.MayTakeOver,
+		Logger:      a.log, Registerer: a.metrics, Crashes: a.crashes, Timing: config.ExtraOf(&a.cfg).Timing,
 		Agent: agentparts.Actors{Buckets: a.buckets, Outages: &a.outages, Copies: a.copyParts()},
 	})
 	if err != nil {
@@ -34,12 +34,10 @@ func startActors(_ context.Context, a *agent) error {
 	}
 	a.store.HandleCalls(passwordHandler(a, a.host.Handler(a.actors.Handle)))
 	a.lifecycle.started("actors", a.startLoop("actors", func(ctx context.Context) error {
-		select {
-		case <-a.hasLevel:
-			return a.actors.Run(ctx)
-		case <-ctx.Done():
+		if !a.awaitLevel(ctx) {
 			return nil
 		}
+		return a.actors.Run(ctx)
 	}))
 	return nil
 }

@@ -41,7 +41,7 @@ func openGossip(_ context.Context, a *agent) error {
 		Node: a.node, Label: a.cfg.GossipLabel, Key: a.secret.GossipKey(), Join: a.cfg.Join,
 		Bind: a.cfg.GossipBind, Advertise: announced(&a.cfg, a.cfg.GossipBind), Alone: a.cfg.Personal,
 		Meta: cluster.Meta{
-			API: a.reachable(a.cfg.Listen), Raft: a.store.Addr(), Version: version, Fields: int(feature.Latest), Spec: wire.SpecVersion,
+			API: a.reachable(a.cfg.Listen), Raft: a.store.Addr(), Version: version, Fields: int(feature.Latest),
 			Galera: a.hasGalera(), RoomMiB: copies.RoomToPublish(0, room), FilesRoomMiB: copies.RoomToPublish(0, filesRoom),
 		},
 		Logger: a.log, Registerer: a.metrics,

@@ -10,7 +10,6 @@ import (
 	"github.com/framedb/framedb/agent/internal/sqlitedriver"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/process"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/replication/newest"
 	"github.com/framedb/framedb/internal/replication/sentinel"
 )
@@ -77,10 +76,7 @@ func (a *agent) dataRecord(name wire.ClusterName) newest.Record {
 	if !exists {
 		return newest.Record{}
 	}
-
-	record := newest.RecordOf(row)
-	record.Stamps = view.FeatureLevel() >= int(feature.Stamps)
-	return record
+	return newest.RecordOf(row)
 }
 
 // isOnlyNode reports whether no other node has registered, so that no other machine needs a bucket's database.

@@ -16,7 +16,7 @@ func recordFeatureLevel(ctx context.Context, a *agent) error {
 		if err := proposeOnceLed(ctx, a, record); err != nil {
 			return err
 		}
-		if err := awaitFeatureLevel(ctx, a); err != nil {
+		if err := awaitAppliedLevel(ctx, a); err != nil {
 			return err
 		}
 	}
@@ -28,8 +28,18 @@ func recordFeatureLevel(ctx context.Context, a *agent) error {
 	return nil
 }
 
-// awaitFeatureLevel waits until this agent has applied the level. A follower gets the leader's answer before that.
-func awaitFeatureLevel(ctx context.Context, a *agent) error {
+// awaitLevel delays a part that follows this version's rules until they are in force. It returns false if ctx ends first.
+func (a *agent) awaitLevel(ctx context.Context) bool {
+	select {
+	case <-a.hasLevel:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// awaitAppliedLevel waits until this agent has applied the level. A follower gets the leader's answer before that.
+func awaitAppliedLevel(ctx context.Context, a *agent) error {
 	for {
 		view := a.store.View()
 		if view.FeatureLevel() >= int(feature.Latest) {

@@ -73,7 +73,7 @@ func openIngest(_ context.Context, a *agent) error {
 		return a.ingest.Run(ctx)
 	})
 	stopFetching := a.startLoop("inputs", func(ctx context.Context) error {
-		if a.store.WaitReady(ctx) == nil {
+		if a.awaitLevel(ctx) && a.store.WaitReady(ctx) == nil {
 			a.ingest.intake.Fetch(ctx, a.ingest.Service)
 		}
 		return nil

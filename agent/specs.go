@@ -9,30 +9,8 @@ import (
 	"github.com/framedb/framedb/deploy/process"
 )
 
-// fleetSpecVersion is the wire.SpecVersion of data format 5.
-const fleetSpecVersion = 3
-
 // specs implements httpapi.Specs.
 type specs struct{ agent *agent }
-
-func (s specs) Versions() map[wire.NodeName]int {
-	versions := map[wire.NodeName]int{}
-	for _, m := range s.agent.gossip.Members() {
-		versions[m.Name] = m.Meta.Spec
-	}
-
-	// Gossip may not have seen a node that is down, but the store knows that it was upgraded.
-	if view := s.agent.store.View(); view.HasFleet() {
-		for _, n := range view.Nodes() {
-			if _, seen := versions[n.Name]; !seen {
-				versions[n.Name] = fleetSpecVersion
-			}
-		}
-	}
-
-	versions[s.agent.node] = wire.SpecVersion
-	return versions
-}
 
 func (s specs) Check(spec *wire.ClusterSpec) error {
 	if driver := s.agent.driver.Name(); driver != config.KubernetesDriver && !spec.Kubernetes.IsZero() {

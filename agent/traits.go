@@ -112,10 +112,6 @@ func (a *agent) traits(registered *wire.Node) traits {
 
 // isRegistrationStale reports whether this agent must register again.
 func isRegistrationStale(a *agent, v *state.View) bool {
-	if !v.HasCloud() {
-		return false
-	}
-
 	self, registered := v.Node(a.node)
 	if !registered {
 		// It was forgotten while it was cut off, and its Node is back.
@@ -125,7 +121,7 @@ func isRegistrationStale(a *agent, v *state.View) bool {
 	return self.Deleted || traitsOf(self) != a.traits(self)
 }
 
-// followTraits registers the node again when its traits change, and when all agents first know them.
+// followTraits registers the node again when its traits change.
 func followTraits(_ context.Context, a *agent) error {
 	a.runLoop("registration of the node's traits", func(ctx context.Context) {
 		for ctx.Err() == nil {
@@ -169,7 +165,11 @@ func sweepDeletedNodes(_ context.Context, a *agent) error {
 		},
 	}
 
-	a.runLoop("deleted nodes", a.sweeper.Run)
+	a.runLoop("deleted nodes", func(ctx context.Context) {
+		if a.awaitLevel(ctx) {
+			a.sweeper.Run(ctx)
+		}
+	})
 	return nil
 }
 
@@ -179,12 +179,6 @@ func (a *agent) traitFindings() (list []wire.Finding) {
 		list = append(list, wire.Finding{Grade: wire.GradeWarning, Check: findings.Members, Node: a.node,
 			What:   fmt.Sprintf("agent %s cannot read its Node, so it notices no cordon and no spot label: %v", a.node, err),
 			Remedy: "Let the agents list and watch nodes, and give each the name of its Node. The agent retries by itself."})
-	}
-
-	if a.registered.Load() && !a.store.View().HasCloud() && a.traits(nil) != (traits{}) {
-		list = append(list, wire.Finding{Grade: wire.GradeWarning, Check: findings.Versions, Node: a.node, Notice: true,
-			What:   fmt.Sprintf("node %s is ephemeral, cordoned or of the control plane, which has no effect until all agents have data format 9", a.node),
-			Remedy: "Upgrade, start or remove the other agents.", Command: "framedb node list"})
 	}
 
 	if a.sweeper != nil {

@@ -48,7 +48,6 @@ func TestRegistrationFollowsTheNode(t *testing.T) {
 
 	agenttest.Must(t, followTraits(context.Background(), a))
 	t.Cleanup(func() { agenttest.Must(t, a.lifecycle.stop()) })
-	propose(state.RecordFeatureLevel{Level: state.CloudLevel})
 
 	a.ownNode.set(kubernetes.NodeState{Exists: true, Cordoned: true, ControlPlane: true})
 	await(traits{cordoned: true, controlPlane: true})

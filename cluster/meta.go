@@ -17,11 +17,8 @@ type Meta struct {
 	API     string `json:"a,omitempty"` // host:port of the REST API
 	Raft    string `json:"r,omitempty"` // host:port of the Raft transport
 	Version string `json:"v,omitempty"`
-	// Fields is the agent's feature level, which determines the fields of replicated rows that
-	// it supports. Agents that do not publish a level have level 0.
+	// Fields is the agent's feature level.
 	Fields int `json:"f,omitempty"`
-	// Spec is the agent's wire.SpecVersion.
-	Spec int `json:"s,omitempty"`
 	// Galera says that the agent can run a member of an instance with three copies.
 	Galera bool `json:"g,omitempty"`
 	// RoomMiB is at most what such members may still write on its node.

@@ -98,10 +98,9 @@ type PartState struct {
 	// BackedUp is when the append-only files last changed, or zero if there are none.
 	BackedUp time.Time
 	// BackupTorn says that those files end in zeros, and BackupIntact that they hold data and do not.
-	// Older agents set neither.
 	BackupTorn, BackupIntact bool
-	// Copy is nil if the member's agent is older than data format 12.
-	Copy *Copy
+	// Copy describes the member's data.
+	Copy Copy
 }
 
 // Routes describes a cluster across nodes as the store knows it.

@@ -41,17 +41,3 @@ func TestFailoverIsForwardedToOwner(t *testing.T) {
 		r.refused(t, wire.CodeTimeout, "")
 	}
 }
-
-// The owner is an older agent without the failover route.
-func TestFailoverFailsWithOlderOwner(t *testing.T) {
-	t.Parallel()
-	a := ownedBy(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		w.WriteHeader(http.StatusNotFound)
-		w.Write([]byte(`{"code":"not_found","message":"there is no /v1/clusters/alpha/failover"}`))
-	}))
-	r := a.post("/v1/clusters/alpha/failover", `{}`)
-	r.refused(t, wire.CodeUnavailable, "")
-	if !strings.Contains(r.body, "v1.2.3") || !strings.Contains(r.body, "upgrade the agent") {
-		t.Errorf("refused with %s", r.body)
-	}
-}

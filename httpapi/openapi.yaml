@@ -1219,7 +1219,7 @@ paths:
       parameters:
       - {name: path, in: query, required: true, description: 'absolute and without symbolic links, or s3://BUCKET/PREFIX/', schema: {type: string}}
       - {name: file_id, in: query, description: 'DEVICE:INODE of the directory; fail unless the agent sees the same', schema: {type: string}}
-      - {name: files, in: query, description: a pattern for the requests about a job; fail unless all agents know that parameter, schema: {type: string}}
+      - {name: files, in: query, description: a pattern for the requests about a job, schema: {type: string}}
       responses:
         '200': &oneDirectory
           description: the directory's bucket
@@ -2950,7 +2950,7 @@ paths:
                 required: [totals, uncounted]
                 properties:
                   totals: {type: array, items: {$ref: '#/components/schemas/TrafficTotals'}}
-                  uncounted: {type: array, description: 'live agents that did not answer, or are too old to count', items: {type: string}}
+                  uncounted: {type: array, description: 'live agents that did not answer', items: {type: string}}
         default: *failure
   /v1/traffic/node:
     get:
@@ -4133,7 +4133,7 @@ components:
         tags: {type: [array, 'null'], items: {$ref: '#/components/schemas/NodeTag'}}
         label: {$ref: '#/components/schemas/NodeTag'}
         data_id: {type: string, description: "Names the agent's data directory."}
-        memory: {type: integer, description: bytes available to the node's instances; absent until all agents support this field}
+        memory: {type: integer, description: bytes available to the node's instances}
         max_cameras: {type: integer, description: the agent's setting; absent if there is no limit}
         draining: {type: boolean, description: The node takes no further work.}
         cordoned: {type: boolean, description: 'Kubernetes has cordoned the node or is about to remove it, so it is draining.'}
@@ -4570,15 +4570,14 @@ components:
             pattern: {type: string, description: case-insensitive shell pattern for file names; default *}
             done: {type: string, description: 'where files are moved to when their frames are stored; absent DELETES them'}
             delete: {type: boolean, description: 'confirms the deletion; a new directory without `target` needs this or `done`'}
-            subfolders: {type: boolean, description: also watch subdirectories; rejected until all registered agents support it}
+            subfolders: {type: boolean, description: also watch subdirectories}
             format: {type: string, description: '`data` stores each file unchanged as an object of `target`, under its relative path, once it has not changed for 10 s'}
         camera:
           type: object
           required: [url]
           additionalProperties: false
           description: >-
-            a network camera that an agent decodes with ffmpeg. Without a token, only the unix socket and loopback may set one.
-            Rejected until all registered agents support it
+            a network camera that an agent decodes with ffmpeg. Without a token, only the unix socket and loopback may set one
           properties:
             url:
               type: string
@@ -4599,7 +4598,7 @@ components:
           type: object
           required: [instance]
           additionalProperties: false
-          description: also stores the source's video in a persistent instance. Rejected until all registered agents support it
+          description: also stores the source's video in a persistent instance
           properties:
             instance: {$ref: '#/components/schemas/FrameDBID'}
             keep_ms: {type: integer, minimum: 0, description: the lifetime of the recording; 0 means 24 hours}

@@ -51,8 +51,6 @@ type Synchronizer interface {
 // Specs reports which cluster specs the deployment supports. If it also has the method
 // CheckName(context.Context, wire.ClusterName, *wire.ClusterSpec) error, it can refuse the name of a new cluster.
 type Specs interface {
-	// Versions returns the wire.SpecVersion of each agent that gossip has seen.
-	Versions() map[wire.NodeName]int
 	// Check returns an error that names a field if the driver cannot deploy the spec.
 	Check(*wire.ClusterSpec) error
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/fleet/placement"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -60,7 +59,6 @@ func TestNodeRemovalClearsItsClustersBeforeAProgramGivesThemUp(t *testing.T) {
 			return wire.ErrConflict
 		}
 	})
-	a.store.must(t, state.RecordFeatureLevel{Level: state.FleetLevel})
 	for _, node := range []wire.NodeName{"n1", "n2"} {
 		a.store.must(t, state.RegisterNode{Node: wire.Node{Name: node, Tags: []wire.NodeTag{"node-1"}}})
 	}
@@ -87,7 +85,6 @@ func TestDrainOfADeadNodeMarksItsClusters(t *testing.T) {
 	}{{"n2", true}, {"n1", false}} {
 		a := newAPI(t)
 		a.store.applied = nil
-		a.store.must(t, state.RecordFeatureLevel{Level: int(feature.Latest)})
 		a.store.must(t, state.RegisterNode{Node: wire.Node{Name: c.node, Tags: []wire.NodeTag{"site"}}})
 		a.store.must(t, state.CreateClusters{Names: []wire.ClusterName{"c"}, Spec: wire.ClusterSpec{NodeTag: "site", Replicas: 1, Quorum: 1}})
 		a.store.must(t, state.AssignOwner{Item: state.Item{Cluster: "c"}, Owner: c.node})
@@ -124,7 +121,6 @@ func TestEveryRouteThatMovesACameraStopsItFirst(t *testing.T) {
 			cfg.Raft, cfg.Consumers = calls, cfg.Groups.(httpapi.Consumers)
 		})
 		a.store.applied = nil
-		a.store.must(t, state.RecordFeatureLevel{Level: int(feature.Buckets)})
 		for node, name := range map[wire.NodeName]wire.ClusterName{"n1": "on-n1", "n2": "on-n2"} {
 			a.store.must(t, state.RegisterNode{Node: wire.Node{Name: node, Tags: []wire.NodeTag{"site"}}})
 			a.store.must(t, state.CreateClusters{Names: []wire.ClusterName{name}, Spec: wire.ClusterSpec{NodeTag: "site", Replicas: 1, Quorum: 1}})

@@ -7,35 +7,22 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// specVersions has a driver that refuses a priority class together with backup.
-type specVersions map[wire.NodeName]int
+// pickyDriver refuses a priority class together with backup.
+type pickyDriver struct{}
 
-func (s specVersions) Versions() map[wire.NodeName]int { return s }
-
-func (specVersions) Check(spec *wire.ClusterSpec) error {
+func (pickyDriver) Check(spec *wire.ClusterSpec) error {
 	if spec.Backup && spec.Kubernetes.PriorityClass != "" {
 		return wire.InField("backup", wire.Errorf(wire.CodeInvalidArgument, "unsupported"))
 	}
 	return nil
 }
 
-func TestKubernetesSettingsRequireAgentAndDriverSupport(t *testing.T) {
-	versions := specVersions{"n1": wire.SpecVersion}
-	a := newAPI(t, func(c *httpapiConfig) { c.Specs = versions })
+func TestKubernetesSettingsRequireDriverSupport(t *testing.T) {
+	a := newAPI(t, func(c *httpapiConfig) { c.Specs = pickyDriver{} })
 	const create, high = `{"node_tag":"node-1","replicas":1,"quorum":1,`, `"kubernetes":{"priority_class":"high","tolerations":[{"key":"a"}]}}`
 	patch := func(body string) answer { return a.do("PATCH", "/v1/clusters/old", body) }
 	a.do("POST", "/v1/clusters", create+`"name":"old"}`).want(t, 201)
-	before := a.store.tables(t)
-	for _, r := range []answer{a.do("POST", "/v1/clusters", create+`"name":"new",`+high), patch("{" + high)} {
-		if message := r.failure(t).Message; !strings.HasSuffix(message, "on n2") {
-			t.Errorf("the refusal does not name the old agent: %s", message)
-		}
-	}
-	if a.store.tables(t) != before || strings.Contains(before, "kubernetes") {
-		t.Errorf("the store has changed, or holds the field: %s", a.store.tables(t))
-	}
 
-	versions["n2"] = wire.SpecVersion
 	a.do("POST", "/v1/clusters", create+`"name":"new","backup":true,`+high).refused(t, wire.CodeInvalidArgument, "backup")
 	patch(`{"kubernetes":{"priority":"high"}}`).refused(t, wire.CodeUnknownField, "kubernetes.priority")
 	for range 2 {
@@ -45,7 +32,6 @@ func TestKubernetesSettingsRequireAgentAndDriverSupport(t *testing.T) {
 	}
 	patch(`{"backup":true}`).refused(t, wire.CodeInvalidArgument, "backup")
 
-	delete(versions, "n2") // an agent that is down must not block other changes
 	if c := decoded[wire.Cluster](t, patch(`{"replicas":2}`).want(t, 200)); c.Kubernetes.PriorityClass != "high" {
 		t.Errorf("another change dropped the settings: %+v", c)
 	}
@@ -90,7 +76,7 @@ func TestExternalFallbacksAreStored(t *testing.T) {
 }
 
 func TestAcrossNodesNeedsThreeNodes(t *testing.T) {
-	a := newAPI(t, func(c *httpapiConfig) { c.Specs = specVersions{"n1": wire.SpecVersion, "n2": wire.SpecVersion} })
+	a := newAPI(t, func(c *httpapiConfig) { c.Specs = pickyDriver{} })
 	create := func(members string) answer {
 		return a.do("POST", "/v1/clusters", `{"name":"wide","node_tag":"node-1","across_nodes":true,`+members+`}`)
 	}
@@ -100,15 +86,12 @@ func TestAcrossNodesNeedsThreeNodes(t *testing.T) {
 	a.do("PATCH", "/v1/clusters/old", `{"across_nodes":true}`).refused(t, wire.CodeInvalidArgument, "across_nodes")
 }
 
-func TestClusterNodeNeedsAUsableNodeAndUpgradedAgents(t *testing.T) {
-	versions := specVersions{"n1": wire.SpecVersion, "n2": 2}
-	a := newAPI(t, func(c *httpapiConfig) { c.Specs = versions })
+func TestClusterNodeNeedsAUsableNode(t *testing.T) {
+	a := newAPI(t, func(c *httpapiConfig) { c.Specs = pickyDriver{} })
 	create := func(node string) answer {
 		return a.do("POST", "/v1/clusters", `{"name":"own","node_tag":"node-1","replicas":1,"quorum":1,"node":"`+node+`"}`)
 	}
-	create("n1").refused(t, wire.CodeConflict, "node")
 
-	versions["n2"] = wire.SpecVersion
 	create("N 1").refused(t, wire.CodeInvalidArgument, "node")
 	create("n2").refused(t, wire.CodeNoLiveNode, "node")
 	create("n9").refused(t, wire.CodeNoLiveNode, "node")

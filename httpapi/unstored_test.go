@@ -6,7 +6,6 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -18,7 +17,6 @@ func TestUnstoredVideoIsNotDiscardedWhileItsRecordingGoesOn(t *testing.T) {
 			return nil
 		}
 	})
-	a.store.must(t, state.RecordFeatureLevel{Level: int(feature.Buckets)})
 	a.store.must(t, state.RegisterNode{Node: wire.Node{Name: "n1", Tags: []wire.NodeTag{"site"}}})
 	a.store.must(t, state.CreateStorage{ID: "archive", Spec: wire.StorageSpec{NodeTag: "site"}})
 	a.store.must(t, state.PutIngestion{Source: "gate", Spec: wire.IngestionSpec{Record: &wire.IngestRecord{Instance: "archive"}}})

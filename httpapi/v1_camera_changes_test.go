@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -241,7 +240,6 @@ func TestCameraWithoutRoomLeavesNoMapping(t *testing.T) {
 func TestCameraThatIsOnlyRecordedKeepsItsRotation(t *testing.T) {
 	t.Parallel()
 	a := newAPI(t).populate()
-	a.store.must(t, state.RecordFeatureLevel{Level: int(feature.Latest)})
 	changeGate(a, "POST", `{"url":"rtsp://127.0.0.1:9","record":"disk-1","rotate":90}`).want(t, 201)
 
 	changeGate(a, "PATCH", `{"record_only":true}`).want(t, 200)

@@ -256,8 +256,7 @@ func (n *commitNotifier) run(stop <-chan struct{}) {
 type ReadIndexReply struct {
 	Index   uint64
 	Failure *wire.Error
-	// Cluster and Superseded come from the leader's record if it was declared lost. Older agents leave
-	// them empty.
+	// Cluster and Superseded come from the leader's record if it was declared lost.
 	Cluster    string
 	Superseded string
 }

@@ -16,9 +16,7 @@ import (
 // Isolation never blocks. The agents are asked in the background, and only while it is being called.
 func (s *Store) Isolation() time.Duration {
 	staleness := s.Staleness()
-
-	// A leader from before data format 5 takes over however few agents it reaches.
-	if !s.isLeaderless() || !s.View().HasFleet() {
+	if !s.isLeaderless() {
 		return staleness
 	}
 

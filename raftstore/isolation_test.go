@@ -54,7 +54,7 @@ func (f *fleet) waitForReach(want int, leaderless ...wire.NodeName) {
 
 func TestSplitLeavesTheWorkToTheLargerSide(t *testing.T) {
 	t.Parallel()
-	f, network := newSplitFleet(t, state.RecordFeatureLevel{Level: state.FleetLevel})
+	f, network := newSplitFleet(t)
 
 	network.Isolate("n1")
 	f.waitForReach(1, "n4")
@@ -67,7 +67,7 @@ func TestSplitLeavesTheWorkToTheLargerSide(t *testing.T) {
 
 func TestSplitInHalvesLeavesTheWorkToTheLeader(t *testing.T) {
 	t.Parallel()
-	f, network := newSplitFleet(t, state.RecordFeatureLevel{Level: state.FleetLevel})
+	f, network := newSplitFleet(t)
 
 	network.Partition([]string{"n1", "n2"}, []string{"n3", "n4"})
 	f.waitForReach(2, "n3", "n4")
@@ -80,20 +80,11 @@ func TestSplitInHalvesLeavesTheWorkToTheLeader(t *testing.T) {
 
 func TestIsolationIgnoresAgentsThatHaveALeader(t *testing.T) {
 	t.Parallel()
-	f, network := newSplitFleet(t, state.RecordFeatureLevel{Level: state.FleetLevel})
+	f, network := newSplitFleet(t)
 
 	network.Cut("n1", "n4")
 	f.waitForReach(3, "n4")
 	f.waitFor("n4 finds no majority", func() bool { return !f.store("n4").membership.mostAreLeaderless() })
-}
-
-func TestIsolationAsksNobodyWhileTheLeaderMayBeOlder(t *testing.T) {
-	t.Parallel()
-	f, network := newSplitFleet(t)
-
-	network.Isolate("n1")
-	f.waitForReach(1, "n2", "n3", "n4")
-	f.expectNever("n4 goes on", time.Second, func() bool { return f.isConfirmedByOthers("n4") })
 }
 
 // An agent never counts for a takeover while its answer that it has no leader may keep a camera going.

@@ -167,7 +167,7 @@ func TestLeaderOutlastsTheReplacementOfAllNodes(t *testing.T) {
 
 func TestDeletedNodesDoNotCountOnEitherSideOfASplit(t *testing.T) {
 	t.Parallel()
-	commands := []state.Command{state.RecordFeatureLevel{Level: state.FleetLevel}}
+	var commands []state.Command
 	for _, name := range []wire.NodeName{"x1", "x2", "x3", "x4", "x5"} {
 		commands = append(commands, state.RegisterNode{Node: wire.Node{Name: name}}, state.MarkNodeDeleted{Name: name})
 	}

@@ -24,19 +24,18 @@ type StatusReply struct {
 	Cluster   string
 	Promise   string
 	Abandoned []string
-	// Former comes from the record, too. Older agents leave it empty.
+	// Former comes from the record, too.
 	Former []string
 
 	// Leader is empty when none is known.
 	Leader     wire.NodeName
 	LeaderAddr string
 	Applied    uint64
-	// DiskFull means that the last write to the log ran out of space. Older agents
-	// leave it false.
+	// DiskFull means that the last write to the log ran out of space.
 	DiskFull bool
-	// Leaderless means that no leader has been heard for some seconds. Older agents leave it false.
+	// Leaderless means that no leader has been heard for some seconds.
 	Leaderless bool
-	// Tags is Config.Tags. Older agents leave it empty.
+	// Tags is Config.Tags.
 	Tags []wire.NodeTag
 }
 

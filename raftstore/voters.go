@@ -46,7 +46,7 @@ type voterView struct {
 	Servers []server
 	// Unready holds the agents that lag too much to be promoted.
 	Unready map[wire.NodeName]bool
-	// Cloud turns on the rules of data format 9, in leaving.go.
+	// Cloud turns on the rules in leaving.go. They wait for the recorded feature level, which needs a leader first.
 	Cloud bool
 }
 

@@ -81,7 +81,7 @@ func copyChain(ctx context.Context, chain []*wire.Mapping, from, to *frames.Clus
 
 // copyGroups begins a source's stay on the cluster that it moves to, and creates its groups there.
 func copyGroups(ctx context.Context, m *wire.Mapping, stay uint64, from, to *frames.Cluster) error {
-	// Frames that older agents left there have no stay, and must not become part of the new one.
+	// Stored frames may have no stay, and must not become part of the new one.
 	earlier := groupstore.SourcePlan{Source: m.Source, Stay: 1}
 	next := groupstore.SourcePlan{Source: m.Source, Stay: stay}
 	if err := clusterpool.Groups(to).Subscribe(ctx, groupstore.Plan{Sources: []groupstore.SourcePlan{earlier, next}}); err != nil {

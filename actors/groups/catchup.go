@@ -20,7 +20,7 @@ func (h *Hub) catchUp(ctx context.Context, in *wire.Consume) {
 			return (in.NodeTag == "" || m.NodeTag == in.NodeTag) && wire.HasGroups(m.Metadata)
 		})
 	}
-	mayBeRevised := v.HasFleet() && !groupOf(in).Anonymous()
+	mayBeRevised := !groupOf(in).Anonymous()
 	if mayBeRevised || slices.ContainsFunc(in.Sources, isUncertain) {
 		h.leader.Wait(ctx)
 	}

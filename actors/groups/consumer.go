@@ -88,7 +88,7 @@ func (h *Hub) Open(ctx context.Context, in wire.Consume) (*Consumer, wire.Consum
 	h.catchUp(ctx, &in)
 
 	c, answer, err := h.open(ctx, in, false)
-	if isSettingRefused(err) && !groupOf(&in).Anonymous() && (in.Resumed || h.cfg.View().HasFleet()) {
+	if isSettingRefused(err) && !groupOf(&in).Anonymous() {
 		// Redis has settings that the record lacks, as when they were made without a leader.
 		c, answer, err = h.open(ctx, in, true)
 		if isSettingRefused(err) { // another consumer has just begun

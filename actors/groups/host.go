@@ -38,7 +38,7 @@ func (h host) Description() []byte {
 }
 
 func (h host) IsRecorded() bool {
-	return covers(h.c.readSet.Load().record, &h.c.spec) && h.c.hub.cfg.View().HasFleet()
+	return covers(h.c.readSet.Load().record, &h.c.spec)
 }
 
 func (h host) Superseded() {

@@ -274,7 +274,7 @@ func (m *moves) mappingOf(v *state.View, key sequenceKey) *wire.Mapping {
 
 // hasHandovers reports whether each move of the group's sources leaves a handover.
 func (m *moves) hasHandovers(v *state.View) bool {
-	return v.HasFleet() && recordOf(v, m.spec) != nil
+	return recordOf(v, m.spec) != nil
 }
 
 // knowsFormerClusters reports whether the view names each cluster whose frames may precede a backlog.

@@ -150,7 +150,6 @@ func TestOrderReadsAFormerClusterThatIsNotJoinedYet(t *testing.T) {
 func TestOrderReadsTheCurrentClusterBeforeTheTargetsFollow(t *testing.T) {
 	t.Parallel()
 	m := newMoveFixture(t, func(*moveFixture, wire.ClusterName, bool) error { return nil })
-	m.do(state.RecordFeatureLevel{Level: state.FleetLevel})
 	third := m.addCluster("c3", "t1", 1)
 	m.request(state.CreateMapping{Source: "cam-3", NodeTag: "t1", Cluster: "c3", Metadata: []byte(withGroups)})
 	third.put("cam-3", 1)

@@ -15,7 +15,6 @@ import (
 // newStageFixture returns a fixture of data format 5, with a consumer of the stage d, which reads cam-1.
 func newStageFixture(t *testing.T, keepLast int) (*fixture, *Consumer) {
 	fx := newFixture(t, "cam-1")
-	fx.do(state.RecordFeatureLevel{Level: state.FleetLevel})
 	return fx, fx.joinUntilEnd(wire.Consume{Sources: []string{"cam-*"}, Group: "d", KeepLast: keepLast, Forward: true})
 }
 

@@ -114,7 +114,7 @@ func (h *Hub) settle(ctx context.Context, in *wire.Consume, askRedis bool) (note
 	// A consumer that only a silent cluster knows is not harmed: it follows the record.
 	found, _ := h.groupStates(ctx, v, g, in.Sources)
 	for _, s := range found {
-		// Older agents let a group have other settings on each cluster.
+		// Data from before format 5 may have other settings for the group on each cluster.
 		if resumes && s.Consumers[in.Consumer] != nil {
 			return settings{s.KeepLast, s.Spread, g.Forward}.giveTo(in), nil
 		}
@@ -124,14 +124,11 @@ func (h *Hub) settle(ctx context.Context, in *wire.Consume, askRedis bool) (note
 	}
 
 	wanted := current.with(in)
-	if err := checkReplaceable(v, g.Name, current, wanted, found); err != nil {
+	if err := checkReplaceable(g.Name, current, wanted, found); err != nil {
 		return nil, err
 	}
 
 	notes = wanted.giveTo(in)
-	if !v.HasFleet() {
-		return notes, nil // Redis decides
-	}
 	if err := h.replaceSettings(ctx, in); err != nil && wanted != current {
 		return nil, err
 	}
@@ -155,15 +152,12 @@ func hasWaitingFrames(g groupstore.GroupState) bool {
 }
 
 // checkReplaceable returns an ErrConflict if a group must keep its settings for now.
-func checkReplaceable(v *state.View, group wire.GroupName, current, wanted settings, found []groupstore.GroupState) error {
+func checkReplaceable(group wire.GroupName, current, wanted settings, found []groupstore.GroupState) error {
 	if current == wanted {
 		return nil
 	}
 
 	others := consumersIn(found)
-	if !v.HasFleet() && (len(others) > 0 || slices.ContainsFunc(found, hasWaitingFrames)) {
-		return current.conflict(wanted, group, "and is in use: use the same, or first upgrade all agents; framedb node list shows their versions")
-	}
 	if len(others) > 0 {
 		return waitError{current.conflict(wanted, group, fmt.Sprintf("until its consumers have stopped, such as %q on %s", others[0].Client, others[0].Node))}
 	}

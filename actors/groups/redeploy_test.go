@@ -16,7 +16,6 @@ import (
 func newRedeployFixture(t *testing.T) *fixture {
 	t.Parallel()
 	fx := newFixture(t, "cam-1", "cam-2")
-	fx.do(state.RecordFeatureLevel{Level: state.FleetLevel})
 	return fx
 }
 
@@ -159,16 +158,6 @@ func TestRedeployDoesNotEndAStage(t *testing.T) {
 	fx.wantRefusal(plain, true, "has forward true")
 }
 
-func TestRedeployBeforeFormat5IsRefusedWithoutATrace(t *testing.T) {
-	t.Parallel()
-	fx := newFixture(t, "cam-1", "cam-2")
-	fx.joinUntilEnd(stageOn("d", "cam-1"))
-
-	next := stageOn("d", "cam-2")
-	next.KeepLast = 3
-	fx.wantRefusal(next, false, "upgrade all agents")
-}
-
 func TestReaderOfAnUnmappedOriginIsRefused(t *testing.T) {
 	fx := newRedeployFixture(t)
 	fx.joinUntilEnd(stageOn("d", "cam-1"))
@@ -264,14 +253,6 @@ func TestRerouteSparesAPermanentRoute(t *testing.T) {
 	fx.wantRouteKept()
 }
 
-// Older agents would apply JoinGroup without its GiveUp.
-func TestRerouteNeedsFormat5(t *testing.T) {
-	t.Parallel()
-	fx := newFixture(t, "cam-1")
-	fx.joinUntilEnd(stageOn("t", "cam-1"))
-	fx.wantRouteKept()
-}
-
 // wantRouteKept checks that the stage e keeps its frames of cam-1 when a consumer names t instead.
 func (fx *fixture) wantRouteKept() {
 	fx.t.Helper()
@@ -285,16 +266,4 @@ func (fx *fixture) wantRouteKept() {
 		fx.t.Errorf("got the patterns %+v and %d routes to give up, want cam-1 and none", recordOf(v, &next).Patterns, len(routes))
 	}
 	fx.wantPassed(fx.join(stageOn("e", "cam-1")), "1")
-}
-
-// Older agents would apply JoinGroup without its Replace.
-func TestRedeployBeforeFormat5RevisesNoRecord(t *testing.T) {
-	t.Parallel()
-	fx := newFixture(t, "cam-1")
-	fx.join(keeping(10, "cam-1")).Close(false)
-	fx.join(keeping(2, "cam-1"))
-
-	if g, _ := fx.state.View().Group("g"); g.Revised != 0 {
-		t.Errorf("got a revision at %d, want none", g.Revised)
-	}
 }

@@ -26,7 +26,7 @@ import (
 // that the consumer names. It leaves out parents that the consumer or a permanent pattern asks for.
 func formerRoutes(v *state.View, in *wire.Consume) (routes []*wire.Mapping) {
 	g := recordOf(v, in)
-	if g == nil || !in.Forward || !v.HasFleet() {
+	if g == nil || !in.Forward {
 		return nil
 	}
 

@@ -37,14 +37,14 @@ type step struct {
 func sequence(m *wire.Mapping, before, now []backlog, fed bool) (steps []step, waits bool) {
 	mapped := func(b backlog) bool { return m != nil && m.Cluster == b.cluster.Name() }
 	stay := func(b backlog) uint64 {
-		if b.LastStay == 0 && mapped(b) { // only older agents have served it
+		if b.LastStay == 0 && mapped(b) { // its entries were stored without stays
 			return m.ModifyIndex
 		}
 		return b.Stay
 	}
 	queue := slices.DeleteFunc(slices.Clone(now), func(b backlog) bool { return b.Waiting == 0 })
 	slices.SortFunc(queue, func(a, b backlog) int {
-		// Stays are equal only if older agents moved the source. They hold back the later one.
+		// Stays are equal only if a move was stored without them. Such a move holds back the later one.
 		return cmp.Or(cmp.Compare(stay(a), stay(b)), cmp.Compare(order(a.Held), order(b.Held)), cmp.Compare(b.HeldMS, a.HeldMS))
 	})
 	if len(queue) == 0 {

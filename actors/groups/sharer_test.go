@@ -22,7 +22,6 @@ type fleet []*fixture
 // newFleet returns nodes n1, n2 and so on. Node n1 has the sources cam-1a, cam-1b and so on.
 func newFleet(t *testing.T, nodes, sourcesEach int) fleet {
 	f := fleet{newFixture(t)}
-	f[0].do(state.RecordFeatureLevel{Level: state.FleetLevel})
 	for i := 1; i <= nodes; i++ {
 		node, cluster := wire.NodeName(fmt.Sprint("n", i)), wire.ClusterName(fmt.Sprint("c", i))
 		if i > 1 {

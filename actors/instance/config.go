@@ -70,8 +70,6 @@ type Config struct {
 	Begin time.Time
 	Lease Lease
 
-	// AllKeepLoss reports whether all agents know wire.ClusterStatus.DataLoss. Nil means false.
-	AllKeepLoss func() bool
 	// SettleSocket is passed to the publisher as routing.Config.BeforeChanges.
 	SettleSocket func(context.Context, wire.ClusterName)
 

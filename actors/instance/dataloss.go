@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/fleet/placement"
 	"github.com/framedb/framedb/internal/replication/newest"
 )
@@ -119,14 +118,12 @@ func (r *Record) DataLoss() (DataLoss, bool) {
 	return r.loss.last, !r.loss.last.At.IsZero()
 }
 
-// reportLoss adds the latest loss to a status, unless an agent of an older version would drop
-// the field.
+// reportLoss adds the latest loss to a status.
 func (w *worker) reportLoss(s *wire.ClusterStatus) {
 	s.DownAtDrain = false // detectDataLoss has seen it
 
-	if loss, ok := w.cfg.Record.DataLoss(); ok && w.cfg.AllKeepLoss != nil && w.cfg.AllKeepLoss() {
+	if loss, ok := w.cfg.Record.DataLoss(); ok {
 		loss.At = loss.At.UTC().Truncate(time.Second) // equal to its stored form
-		loss.Planned = loss.Planned && w.cfg.Store.View().FeatureLevel() >= int(feature.Buckets)
 		s.DataLoss = loss
 	}
 }

@@ -54,7 +54,7 @@ func (p *planner) removedMasterAnswers() bool {
 
 // forceAdvice ends the refusal of a hand-over. It is empty while a master acts.
 func (p *planner) forceAdvice() string {
-	if !p.stamps || p.namedAndActing() != nil || p.removedMasterAnswers() {
+	if p.namedAndActing() != nil || p.removedMasterAnswers() {
 		return ""
 	}
 	return "; if it waits for members that will not return, --to MEMBER --force gives up their data"

@@ -8,7 +8,7 @@ import (
 func TestForceIsAdvisedOnlyWithoutAnActingMaster(t *testing.T) {
 	for _, masterRuns := range []bool{true, false} {
 		in := backedUp(10)
-		in.stamps, in.Handover = true, &Handover{To: "x-redis-node-1"}
+		in.Handover = &Handover{To: "x-redis-node-1"}
 		in.Seen.Members[1].Says.Err, in.Seen.Members[2].Says.Err = errUnobserved, errUnobserved
 		if !masterRuns {
 			killMaster(in)
@@ -24,7 +24,7 @@ func TestForceIsAdvisedOnlyWithoutAnActingMaster(t *testing.T) {
 func TestForceIsNotAdvisedWhileTheMasterOfARemovedNodeAnswers(t *testing.T) {
 	for flags, want := range map[string]bool{"master": false, "master,s_down,o_down": true} {
 		in := backedUp(10)
-		in.stamps, in.Handover = true, &Handover{To: "x-redis-node-1"}
+		in.Handover = &Handover{To: "x-redis-node-1"}
 		in.Seen.Members = in.Seen.Members[1:]
 		for i := range in.Seen.Members {
 			in.Seen.Members[i].Says.Flags = flags

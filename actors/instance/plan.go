@@ -36,8 +36,6 @@ type Input struct {
 	Now      time.Time
 	Seen     Observation
 
-	// stamps is true once all agents know the status fields of data format 12.
-	stamps bool
 	// sharedStamp is the latest stamp that this agent has seen on a majority.
 	sharedStamp uint64
 	// masterRemoved says that the last master of a cluster across servers or on pods was on a node that is removed.

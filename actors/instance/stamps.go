@@ -140,7 +140,7 @@ func partialLoss(now time.Time, cause wire.LossCause, master wire.FrameDBID) wir
 
 // stamp writes a stamp if one is due. It returns when the next round should begin at the latest, or 0.
 func (w *worker) stamp(ctx context.Context, in *Input, plan *Plan) time.Duration {
-	if !in.stamps || plan.Report.Status.ForcedMaster != "" || plan.pausesWrites() {
+	if plan.Report.Status.ForcedMaster != "" || plan.pausesWrites() {
 		return 0
 	}
 

@@ -12,7 +12,6 @@ import (
 	"github.com/framedb/framedb/actors/groups"
 	"github.com/framedb/framedb/actors/round"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/replication/sentinel"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -128,7 +127,6 @@ func (w *worker) input() (Input, bool) {
 		Cluster: *row, Past: w.cfg.Record.past,
 		MaySurge:    !w.cfg.Driver.NodeBound(),
 		Serves:      w.cfg.Tags.Serves(row.NodeTag, row.Name),
-		stamps:      view.FeatureLevel() >= int(feature.Stamps),
 		sharedStamp: w.cfg.Record.stamper.shared,
 	}
 	if len(w.grouped.Read(view, w.cfg.Cluster)) > 0 {

@@ -103,27 +103,6 @@ type KubernetesSpec struct {
 // IsZero reports whether no field is set.
 func (k KubernetesSpec) IsZero() bool { return reflect.ValueOf(k).IsZero() }
 
-// SpecVersion is the newest version of ClusterSpec. Agents announce it by gossip.
-// An agent drops fields that it does not know, so every new field needs a new
-// version, here and in ClusterSpec.RequiredVersion.
-const SpecVersion = 3
-
-// RequiredVersion returns the SpecVersion that all agents need in order to store s,
-// and the JSON name of the field that requires it.
-func (s *ClusterSpec) RequiredVersion() (version int, field string) {
-	switch {
-	case s.Node != "":
-		return 3, "node"
-	case s.AcrossNodes:
-		return 2, "across_nodes"
-	case s.TLS:
-		return 2, "tls"
-	case !s.Kubernetes.IsZero():
-		return 1, "kubernetes"
-	}
-	return 0, ""
-}
-
 // UpdateCluster is the body of PATCH /v1/clusters/{name}. Absent fields are unchanged.
 type UpdateCluster struct {
 	Replicas        *int    `json:"replicas,omitempty"`

@@ -16,9 +16,9 @@ import (
 // member keeps its data even if a Sentinel gives it a master. It gets replicaUser with its role.
 const heldUser = "framedb-held"
 
-// holdConf returns the end of redis.conf. An agent before data format 12 would never release a member.
+// holdConf returns the end of redis.conf.
 func (d *Design) holdConf() string {
-	if !d.Spec.Backup || !d.record.Stamps {
+	if !d.Spec.Backup {
 		return ""
 	}
 	return "masteruser " + heldUser + "\n"

@@ -167,7 +167,7 @@ func (a *clusterApply) readPartState(ctx context.Context, state *deploy.PartStat
 		state.BackedUp = lastChange(filepath.Join(m.dir, backupName))
 	}
 	state.BackupTorn, state.BackupIntact = seen.Files.Torn, seen.Files.Intact
-	state.Copy, state.Member.Redis.Absent = &seen.Copy, seen.State == newest.Absent
+	state.Copy, state.Member.Redis.Absent = seen.Copy, seen.State == newest.Absent
 	if info == "" || seen.State == newest.Unknown {
 		return
 	}

@@ -45,7 +45,7 @@ export function traffic() {
 		const { totals, uncounted } = await get('v1/traffic', { signal });
 		addPoint(totals);
 		el.replaceChildren(trafficPlots(points));
-		if (uncounted.length) el.append(h('p.hint', `The charts lack the requests to agents that run an older version or do not answer: ${uncounted.join(', ')}.`));
+		if (uncounted.length) el.append(h('p.hint', `The charts lack the requests to agents that do not answer: ${uncounted.join(', ')}.`));
 	});
 	return el;
 }

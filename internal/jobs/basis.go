@@ -67,7 +67,7 @@ func targetOf(changed int64) string {
 	return ""
 }
 
-// hasOtherTarget is false if either target is unknown, as after the scan of an older agent.
+// hasOtherTarget is false if either target is unknown, as in a row or a result that was stored without it.
 func (b basis) hasOtherTarget(result, object *bodies.Entry) bool {
 	now := targetOf(object.Changed)
 	if now == "" {

@@ -42,7 +42,7 @@ type definition struct {
 	Shard jobwire.Shard `json:"shard,omitzero"`
 	// Fingerprint is that of the function with which the version has begun, or empty.
 	Fingerprint string `json:"fingerprint,omitempty"`
-	// Functions has what a warning needs to name the difference between two functions. An older agent drops it.
+	// Functions has what a warning needs to name the difference between two functions.
 	Functions functions.History `json:"functions,omitempty"`
 	// Checkpointed has the versions whose workers have had a checkpoint directory.
 	Checkpointed []string `json:"checkpointed,omitempty"`

@@ -83,7 +83,7 @@ func (s *Service) Sample(ctx context.Context, id ID, scope Scope, hello *jobwire
 			return err
 		}
 
-		if source := one.input.Source; source != nil { // a trial stores nothing, so any agent may be older
+		if source := one.input.Source; source != nil {
 			items[0].Item.Source = &jobwire.Item{
 				Bucket: one.bucket.id, Key: string(source.Key), Size: source.Size, Checksum: source.Sum.String(),
 				ContentType: source.ContentType, User: source.User, Linked: source.Linked,

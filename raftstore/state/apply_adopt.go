@@ -7,7 +7,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// The rules of this file concern only adoptions, which no agent before data format 7 sees.
+// The rules of this file concern only adoptions.
 
 // AdoptBucket makes a bucket of a folder on the node that Spec names, and makes that node its owner.
 // It replaces a bucket with the same name and identity. What refers to that name stays as it is.

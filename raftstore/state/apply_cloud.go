@@ -6,7 +6,7 @@ import "github.com/framedb/framedb/client/wire"
 const CloudLevel = 12
 
 // HasCloud reports whether the rules of data format 9 are in force: those for ephemeral, cordoned
-// and deleted nodes. No agent registers these fields before.
+// and deleted nodes.
 func (v *View) HasCloud() bool { return v.FeatureLevel() >= CloudLevel }
 
 // MarkNodeDeleted sets a node's Deleted, until its agent registers again. It needs data format 9.

@@ -9,7 +9,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// The rules of this file concern only links, which no agent before data format 7 sees.
+// The rules of this file concern only links.
 
 // PutLink links a folder of a bucket, or of each member of a set. It replaces a link of the same
 // folder. For a set, each member's link gets that member's node.

@@ -39,7 +39,7 @@ func (t *tx) namesLostWith(p *wire.PersistentInstance) []wire.FrameDBID {
 	return append(names, set)
 }
 
-// hasBuckets reports whether all agents know data format 6, whose level follows that of format 5.
+// hasBuckets reports whether the rules of data format 6 are in force. Its level follows that of format 5.
 func (t *tx) hasBuckets() bool { return t.FeatureLevel() > FleetLevel }
 
 // moveOrStop is the remedy for a recording that keeps an instance from being removed.

@@ -2,7 +2,6 @@ package state_test
 
 import (
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
@@ -14,9 +13,6 @@ func TestMembersArePlacedAcrossNodes(t *testing.T) {
 	spec := wire.ClusterSpec{NodeTag: "node-1", Replicas: 3, Quorum: 2, AcrossNodes: true}
 	must(t, l.do(t, state.CreateClusters{Names: []wire.ClusterName{"wide"}, Spec: spec}))
 	must(t, l.do(t, state.AssignOwner{Item: state.Item{Cluster: "wide"}, Owner: "n1"}))
-	if err := l.View().CheckSpecVersion(&spec, map[wire.NodeName]int{"n1": 2, "n2": 1}); err == nil || !strings.HasSuffix(err.Error(), "on n2") {
-		t.Errorf("beside an older agent: %v", err)
-	}
 	nodes := []wire.NodeName{"n2", "n1", "n3"}
 	must(t, l.do(t, state.PlaceMembers{Name: "wide", Epoch: 1, Nodes: nodes}))
 	must(t, l.do(t, state.AssignOwner{Item: state.Item{Cluster: "wide"}, Owner: "n2", Epoch: 1}))

@@ -43,29 +43,24 @@ func TestCameraRunsOnlyWhileItsOwnerIsConfirmed(t *testing.T) {
 
 func TestCameraNeedsALeaderOnlyIfItCouldBeTakenOver(t *testing.T) {
 	for name, c := range map[string]struct {
-		otherTag          wire.NodeTag
-		driver            string
-		backup, upgrading bool
-		placed            bool
-		node              wire.NodeName
-		goesOn            bool
+		otherTag wire.NodeTag
+		driver   string
+		backup   bool
+		placed   bool
+		node     wire.NodeName
+		goesOn   bool
 	}{
 		"alone on its tag":            {otherTag: "other", goesOn: true},
-		"alone, during an upgrade":    {otherTag: "other", upgrading: true, goesOn: true},
 		"placed, alone on its tag":    {otherTag: "other", placed: true, goesOn: true},
 		"a cluster of its node":       {otherTag: "site", node: "n1", goesOn: true},
 		"placed on such a cluster":    {otherTag: "site", node: "n1", placed: true},
 		"a shared tag":                {otherTag: "site", driver: "process"},
 		"a backup on the node's disk": {otherTag: "site", driver: "process", backup: true, goesOn: true},
-		"a backup, during an upgrade": {otherTag: "site", driver: "process", backup: true, upgrading: true},
 		"a backup on a pod's volume":  {otherTag: "site", driver: "kubernetes", backup: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			fx := newFixture(t)
 			fx.cfg.Staleness = func() time.Duration { return time.Hour }
-			if !c.upgrading {
-				fx.do(state.RecordFeatureLevel{Level: state.FleetLevel})
-			}
 
 			fx.do(state.RegisterNode{Node: wire.Node{Name: "n1", Driver: c.driver, Tags: []wire.NodeTag{"site"}}})
 			fx.do(state.RegisterNode{Node: wire.Node{Name: "n2", Driver: c.driver, Tags: []wire.NodeTag{c.otherTag}}})

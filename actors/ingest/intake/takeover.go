@@ -16,9 +16,9 @@ func couldBeTakenOver(v *state.View, self wire.NodeName, source wire.SourceID) b
 		return false
 	}
 
-	// What has its data on this node keeps its owner, but not under every older leader.
+	// What has its data on this node keeps its owner.
 	node, registered := v.Node(self)
-	diskPins := registered && node.Driver == "process" && v.HasFleet()
+	diskPins := registered && node.Driver == "process"
 
 	if p, found := v.Persistent(row.Target); found {
 		stays := p.InAgentPod() || (diskPins && p.External == nil && !p.HasCopies())

@@ -12,7 +12,6 @@ import (
 	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/replication/newest"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -149,10 +148,10 @@ func (d *Driver) lastKnown(p deploy.Part, node wire.NodeName) deploy.PartState {
 // spareNodes returns the nodes that may take a member of the cluster, permanent ones and those with the
 // fewest members first. A hash breaks ties, so that the first masters of many clusters are on different nodes.
 func (d *Driver) spareNodes(row *wire.Cluster) (spare []wire.NodeName) {
-	view, eligible := d.cfg.Store.View(), d.cfg.Able()
+	view, alive := d.cfg.Store.View(), d.cfg.Alive()
 	load, risk := map[wire.NodeName]int{}, map[wire.NodeName]int{}
 	for _, n := range view.NodesWithTag(row.NodeTag) {
-		if eligible[n.Name] && !n.Draining && !slices.Contains(row.Placement, n.Name) {
+		if alive[n.Name] && !n.Draining && !slices.Contains(row.Placement, n.Name) {
 			spare, load[n.Name] = append(spare, n.Name), len(view.ClustersPlacedOn(n.Name))
 		}
 		if n.Ephemeral {
@@ -195,9 +194,8 @@ func (d *Driver) Apply(ctx context.Context, _ wire.ClusterName, spec wire.Cluste
 		d.probeSilent(ctx)
 	}
 
-	stamps := d.cfg.Store.View().FeatureLevel() >= int(feature.Stamps)
 	for step, err := 0, error(nil); step < maxSteps && err == nil; step++ {
-		plan := d.observed.start(row, stamps)
+		plan := d.observed.start(row)
 		if d.holdReasons = plan.holdReasons; len(plan.orders) == 0 {
 			break
 		}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -31,7 +30,6 @@ func newThreeNodes(t *testing.T, spec wire.ClusterSpec) *threeNodes {
 		commands = append(commands, state.RegisterNode{Node: wire.Node{Name: name, Tags: []wire.NodeTag{spec.NodeTag}}})
 	}
 	commands = append(commands,
-		state.RecordFeatureLevel{Level: int(feature.Stamps)},
 		state.CreateClusters{Names: []wire.ClusterName{"wide"}, Spec: spec},
 		state.AssignOwner{Item: state.Item{Cluster: "wide"}, Owner: "a"},
 		state.PlaceMembers{Name: "wide", Epoch: 1, Nodes: names},
@@ -72,7 +70,7 @@ func (n *threeNodes) Call(_ context.Context, to wire.NodeName, text []byte) ([]b
 func TestDriverAppliesAgainWhenASilentNodeReturns(t *testing.T) {
 	spec := wire.ClusterSpec{NodeTag: "gpu", Replicas: 3, Quorum: 2, AcrossNodes: true}
 	nodes := newThreeNodes(t, spec)
-	driver := NewDriver(Config{Store: nodes, Network: nodes, Able: func() map[wire.NodeName]bool { return nil }}, "wide", 1)
+	driver := NewDriver(Config{Store: nodes, Network: nodes, Alive: func() map[wire.NodeName]bool { return nil }}, "wide", 1)
 	asksForApply := func() bool {
 		found, err := driver.Observe(t.Context(), "wide")
 		if err != nil {
@@ -116,7 +114,7 @@ func TestDriverAdvisesToStopAMasterThatRunsOnARemovedNode(t *testing.T) {
 	}
 	stop(nodes.parts, 0)
 
-	driver := NewDriver(Config{Store: nodes, Network: nodes, Able: func() map[wire.NodeName]bool { return nil }}, "wide", 1)
+	driver := NewDriver(Config{Store: nodes, Network: nodes, Alive: func() map[wire.NodeName]bool { return nil }}, "wide", 1)
 	reason := func() string {
 		if err := driver.Apply(t.Context(), "wide", spec); err != nil {
 			t.Fatal(err)

@@ -84,7 +84,7 @@ func (ms members) learn(answers []newest.Member) {
 
 		m.loading = answer.Loading
 		if m.silent != nil && m == ms.claimedMaster() && answer.State == newest.Master {
-			m.Follows, m.Copy = m.redis(), &answer.Copy
+			m.Follows, m.Copy = m.redis(), answer.Copy
 		}
 	}
 }

@@ -87,8 +87,8 @@ func TestStart(t *testing.T) {
 		}, "1:stop 1:watch-a4 1:follow-a"},
 	} {
 		ms := healthy()
-		if c.change(ms); describe(ms.start(&wire.Cluster{Name: "x"}, true)) != c.want {
-			t.Errorf("%s: %q, want %q", c.name, describe(ms.start(&wire.Cluster{Name: "x"}, true)), c.want)
+		if c.change(ms); describe(ms.start(&wire.Cluster{Name: "x"})) != c.want {
+			t.Errorf("%s: %q, want %q", c.name, describe(ms.start(&wire.Cluster{Name: "x"})), c.want)
 		}
 	}
 }

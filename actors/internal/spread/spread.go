@@ -44,8 +44,8 @@ type Config struct {
 	// Local is this node's driver, and Host is the same driver.
 	Local deploy.Driver
 	Host  deploy.Host
-	// Able returns the live nodes whose agents can run a member.
-	Able func() map[wire.NodeName]bool
+	// Alive returns the nodes whose agents are alive.
+	Alive func() map[wire.NodeName]bool
 	// ServeTag links a tag's socket to a member, if the member's cluster serves the tag here.
 	ServeTag func(context.Context, wire.NodeTag, wire.ClusterName, wire.FrameDBID) error
 	Logger   *slog.Logger

@@ -18,10 +18,10 @@ type startPlan struct {
 }
 
 // start plans the start of the stopped servers. It starts a replica only after its master, so
-// the caller repeats it until there are no orders. stamps is [newest.Record.Stamps].
-func (ms members) start(row *wire.Cluster, stamps bool) startPlan {
+// the caller repeats it until there are no orders.
+func (ms members) start(row *wire.Cluster) startPlan {
 	s := startPlan{map[int]deploy.Order{}, map[int]string{}}
-	choice := ms.choose(row, stamps)
+	choice := ms.choose(row)
 
 	for i := range ms {
 		m := &ms[i]
@@ -51,7 +51,7 @@ func (ms members) start(row *wire.Cluster, stamps bool) startPlan {
 	return s
 }
 
-func (ms members) choose(row *wire.Cluster, stamps bool) newest.Choice {
+func (ms members) choose(row *wire.Cluster) newest.Choice {
 	if master := ms.forgottenMaster(); master != nil {
 		claim := deploy.Claim{Master: master.redis()}
 		for _, c := range ms.claims() {
@@ -61,7 +61,6 @@ func (ms members) choose(row *wire.Cluster, stamps bool) newest.Choice {
 	}
 
 	c := newest.Cluster{Name: row.Name, Backup: row.Backup, Record: newest.RecordOf(row), Claims: ms.claims()}
-	c.Record.Stamps = stamps
 	for i := range ms {
 		if m := &ms[i]; !m.removed {
 			c.Members = append(c.Members, m.forChoice(row.Name))
@@ -86,13 +85,10 @@ func (m *member) forChoice(cluster wire.ClusterName) newest.Member {
 	seen := newest.Member{
 		ID: cluster.Member(m.ordinal), Addr: m.redis(), State: m.state(),
 		Files: appendonly.State{Torn: m.BackupTorn, Intact: m.BackupIntact, Changed: m.BackedUp},
-		Copy:  deploy.Copy{HasKeys: !m.BackedUp.IsZero()}, // all that an agent before data format 12 tells
+		Copy:  m.Copy,
 	}
 	seen.Runs = m.listens || (m.responds() && m.Member.Redis.Running)
 	seen.Loading = m.loading && seen.State == newest.Unknown
-	if m.Copy != nil {
-		seen.Copy = *m.Copy
-	}
 	if m.Claim != nil {
 		seen.Epoch = m.Claim.Epoch
 	}

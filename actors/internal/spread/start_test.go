@@ -26,7 +26,7 @@ func TestStartNeedsNoMajorityForAForcedMaster(t *testing.T) {
 	stop(ms, 2)
 	row.Status.ForcedMaster = row.Name.Member(2)
 
-	if got, want := ms.start(row, true).orders[2].Sentinel, ms[2].redis(); got == nil || got.Master != want {
+	if got, want := ms.start(row).orders[2].Sentinel, ms[2].redis(); got == nil || got.Master != want {
 		t.Errorf("got the claim %v, want the master %v", got, want)
 	}
 }
@@ -46,7 +46,7 @@ func TestStartAnnouncesAForgottenMasterOnlyIfNoSentinelMayKnowAnother(t *testing
 		}
 
 		c.change(&ms[2])
-		if got := describe(ms.start(row, true)); got != c.want {
+		if got := describe(ms.start(row)); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
@@ -59,7 +59,7 @@ func TestStartWaitsForASilentNodeWhoseRedisListens(t *testing.T) {
 		silence(&ms[2])
 		ms[2].listens = listens
 
-		if got := ms.start(row, true).orders[0].Redis != nil; got != want {
+		if got := ms.start(row).orders[0].Redis != nil; got != want {
 			t.Errorf("listens is %v: got a start of the master: %v, want %v", listens, got, want)
 		}
 	}
@@ -69,7 +69,7 @@ func TestStartDoesNotOverwriteAFormerMastersBackupBeforeComparingIt(t *testing.T
 	ms, row := backedUp()
 	ms[1].Follows, ms[1].Member.Sentinel.Running = ms[1].redis(), false
 
-	if got, want := describe(ms.start(row, true)), "1:stop 1:watch-a4"; got != want {
+	if got, want := describe(ms.start(row)), "1:stop 1:watch-a4"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -90,11 +90,11 @@ func TestStartComparesWithTheRedisOfASilentMaster(t *testing.T) {
 		ms, row := backedUp()
 		silence(&ms[0])
 		stop(ms, 1, 2)
-		ms[1].Copy, ms[2].Copy = new(withStamp(10)), new(withStamp(10))
+		ms[1].Copy, ms[2].Copy = withStamp(10), withStamp(10)
 
 		c.answer.Addr = ms[0].redis()
 		ms.learn([]newest.Member{c.answer})
-		plan := ms.start(row, true)
+		plan := ms.start(row)
 		if got := describe(plan); got != c.orders || !strings.Contains(plan.holdReasons[1], c.reason) {
 			t.Errorf("%s: got %q and %q, want %q and %q", name, got, plan.holdReasons[1], c.orders, c.reason)
 		}
@@ -105,7 +105,7 @@ func TestStartOrdersNoRedisThatRunsOrHasAnUnreadableBackup(t *testing.T) {
 	ms, row := backedUp()
 	ms[1].Member.Redis.Running, ms[1].Member.Redis.Absent = false, true
 
-	if got := describe(ms.start(row, true)); got != "" {
+	if got := describe(ms.start(row)); got != "" {
 		t.Errorf("got %q, want no order", got)
 	}
 }

@@ -55,7 +55,7 @@ func (s *Service) CreateClusters(c *gin.Context, names []wire.ClusterName, in Ne
 	request := state.CreateClusters{Names: names, Spec: requested, Metadata: in.Metadata}
 	cmd := request
 	cmd.Spec = withDefaultMaxMemory(v, spec)
-	if err := s.checkSupported(&spec, &cmd.Spec); err != nil {
+	if err := s.checkSupported(&cmd.Spec); err != nil {
 		return nil, err
 	}
 	res, err := s.applyAs(c, request, cmd) // a retry is recognized even if the default has changed
@@ -174,15 +174,13 @@ func (s *Service) updateCluster(c *gin.Context, cmd state.UpdateCluster, checkGr
 	if err := cmd.CheckFor(&now); err != nil {
 		return wire.Cluster{}, err
 	}
-	var requested wire.ClusterSpec
-	cmd.ApplyTo(&requested)
 	before := now.Replicas
 	if cmd.ApplyTo(&now); now.Replicas > before {
 		if err := checkGrowth(s.cfg.Store.View(), &now); err != nil {
 			return wire.Cluster{}, err
 		}
 	}
-	if err := s.checkSupported(&requested, &now); err != nil {
+	if err := s.checkSupported(&now); err != nil {
 		return wire.Cluster{}, err
 	}
 	row, _, err := Propose[wire.Cluster](s, c, cmd)

@@ -2,7 +2,6 @@ package control
 
 import (
 	"context"
-	"errors"
 	"net/url"
 
 	"github.com/gin-gonic/gin"
@@ -29,9 +28,6 @@ func (s *Service) Failover(c *gin.Context, p waitContext, name wire.ClusterName,
 	}
 	var changed wire.Cluster
 	err = s.forwardTo(c.Request.WithContext(p), owner, "/v1/clusters/"+url.PathEscape(string(name))+"/failover", in, &changed)
-	if errors.Is(err, wire.ErrNotFound) {
-		return s.explainNotFound(p, owner, name, err)
-	}
 	if err != nil {
 		return err
 	}
@@ -56,21 +52,4 @@ func (s *Service) failoverHere(ctx context.Context, name wire.ClusterName, in *w
 		return forcer.ForceMaster(ctx, name, in.To)
 	}
 	return s.cfg.Sync.Failover(ctx, name, in.To)
-}
-
-// explainNotFound interprets a 404 from the owner: either the cluster was removed, or the
-// owner is too old to have the failover route.
-func (s *Service) explainNotFound(ctx context.Context, owner wire.NodeName, name wire.ClusterName, notFound error) error {
-	if err := s.catchUpWithLeader(ctx); err != nil {
-		return err
-	}
-	v := s.cfg.Store.View()
-	if _, err := ClusterIn(v, name); err != nil {
-		return notFound // it was removed meanwhile
-	}
-	version := "an unknown version"
-	if node, known := v.Node(owner); known && node.Version != "" {
-		version = node.Version
-	}
-	return wire.Errorf(wire.CodeUnavailable, "node %q owns cluster %q and runs FrameDB %s, which cannot change a master on request: upgrade the agent there", owner, name, version)
 }

@@ -8,7 +8,6 @@ import (
 
 // Specs is httpapi.Specs, which documents it.
 type Specs interface {
-	Versions() map[wire.NodeName]int
 	Check(*wire.ClusterSpec) error
 }
 
@@ -32,15 +31,10 @@ func (s *Service) checkNames(ctx context.Context, names []wire.ClusterName, spec
 	return nil
 }
 
-// checkSupported refuses a change that the driver cannot deploy, or that sets a field that
-// an older agent would drop. requested holds only the fields that the caller set; result
-// is the whole spec after the change.
-func (s *Service) checkSupported(requested, result *wire.ClusterSpec) error {
+// checkSupported refuses a spec that the driver cannot deploy.
+func (s *Service) checkSupported(spec *wire.ClusterSpec) error {
 	if s.cfg.Specs == nil {
 		return nil
 	}
-	if err := s.cfg.Specs.Check(result); err != nil {
-		return err
-	}
-	return s.cfg.Store.View().CheckSpecVersion(requested, s.cfg.Specs.Versions())
+	return s.cfg.Specs.Check(spec)
 }

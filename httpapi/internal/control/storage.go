@@ -260,7 +260,6 @@ func StoragePasswords(v *state.View, id wire.FrameDBID, deployment string) []str
 }
 
 // refusesPath reports whether a plan's target is a path, which only a personal agent may propose.
-// An agent of data format 7 would not apply the command.
 func (s *Service) refusesPath(plan *wire.BackupPlan) bool {
 	return strings.HasPrefix(plan.Target, "/") && !s.cfg.IsPersonal
 }

@@ -2,7 +2,6 @@ package control
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"net/url"
 	"sync"
@@ -17,7 +16,7 @@ const unstoredPath = "/v1/unstored"
 // unstoredTimeout limits the question to one agent.
 const unstoredTimeout = 3 * time.Second
 
-// UnstoredOn returns the segments that wait on one node. An agent before data format 6 reports none.
+// UnstoredOn returns the segments that wait on one node.
 func (s *Service) UnstoredOn(caller *http.Request, node wire.NodeName) ([]wire.WaitingSegments, error) {
 	if node == s.cfg.Node {
 		if s.cfg.Unstored == nil {
@@ -26,11 +25,7 @@ func (s *Service) UnstoredOn(caller *http.Request, node wire.NodeName) ([]wire.W
 		return s.cfg.Unstored(), nil
 	}
 
-	waiting, err := s.askUnstored(caller, node, http.MethodGet, url.Values{})
-	if errors.Is(err, wire.ErrNotFound) {
-		return nil, nil
-	}
-	return waiting, err
+	return s.askUnstored(caller, node, http.MethodGet, url.Values{})
 }
 
 // DiscardUnstoredOn gives up the segments of a recording that wait on one node, and returns them.

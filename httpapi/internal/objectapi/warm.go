@@ -140,11 +140,7 @@ func (s *Service) warmNode(
 
 	uri := "/v1/buckets/" + url.PathEscape(string(bucket.ID)) + "/warm?key=" + url.QueryEscape(key)
 	report, err := forwardWork[wire.WarmReport](ctx, s, c, node, uri, progress)
-
-	switch {
-	case errors.Is(err, wire.ErrNotFound) && wire.AsError(err).Field == "":
-		return report, wire.Errorf(wire.CodeUnavailable, "its agent is too old to warm its cache: upgrade it")
-	case err == nil && report.Node != node:
+	if err == nil && report.Node != node {
 		return wire.WarmReport{}, wire.Errorf(wire.CodeUnavailable, "node %s answers at its address: start its agent", report.Node)
 	}
 	return report, err

@@ -129,8 +129,6 @@ func (s *Service) agentFindings(caller *http.Request, m *wire.Member) []wire.Fin
 	f := wire.Finding{Grade: wire.GradeWarning, Check: findings.Members, Node: m.Name}
 	var refusal *wire.Error
 	switch {
-	case errors.Is(err, wire.ErrNotFound): // older agents do not have this route
-		return nil
 	case errors.Is(err, wire.ErrUnauthorized):
 		f.Check, f.Remedy = findings.Security, "Give all agents the same secret_file, and restart them."
 		f.What = fmt.Sprintf("agents %s and %s have different secrets", s.cfg.Node, m.Name)

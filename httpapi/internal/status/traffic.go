@@ -19,7 +19,7 @@ const NodeTrafficPath = "/v1/traffic/node"
 // trafficReport is the answer of GET /v1/traffic. No byte counts in two of its totals.
 type trafficReport struct {
 	Totals []traffic.Totals `json:"totals"`
-	// Uncounted names the live agents that did not answer, or are too old to count.
+	// Uncounted names the live agents that did not answer.
 	Uncounted []wire.NodeName `json:"uncounted"`
 }
 

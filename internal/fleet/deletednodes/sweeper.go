@@ -87,10 +87,7 @@ func (s *Sweeper) round(ctx context.Context, now time.Time) {
 	}
 
 	// All are marked first: their clusters get new owners only when the leader reaches half of the rest.
-	// Older agents do not know the mark. Forgetting cannot wait for them, because a deleted one is never upgraded.
-	if s.Store.View().HasCloud() {
-		due = slices.DeleteFunc(due, func(n *wire.Node) bool { return !s.mark(ctx, n) })
-	}
+	due = slices.DeleteFunc(due, func(n *wire.Node) bool { return !s.mark(ctx, n) })
 	for _, n := range due {
 		if err := s.forget(ctx, n.Name); err != nil {
 			problems = append(problems, wire.Finding{Grade: wire.GradeWarning, Check: findings.Members, Node: n.Name, Notice: true,

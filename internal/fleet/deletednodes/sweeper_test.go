@@ -28,12 +28,12 @@ type fixture struct {
 	givenUp, outOfVotes bool
 }
 
-func newFixture(t *testing.T, level int) *fixture {
+func newFixture(t *testing.T) *fixture {
 	f := &fixture{
 		Store: storetest.New(), t: t, now: time.Now(), term: 1,
 		alive: map[wire.NodeName]bool{"n1": true}, exists: map[wire.NodeName]bool{"n1": true},
 	}
-	f.Must(t, state.RecordFeatureLevel{Level: level}, registration("n1", "kubernetes"), registration("n2", "kubernetes"))
+	f.Must(t, registration("n1", "kubernetes"), registration("n2", "kubernetes"))
 
 	f.sweeper = &Sweeper{
 		Self: "n1", After: after, Store: f, Logger: slog.New(slog.DiscardHandler),
@@ -88,20 +88,10 @@ func (f *fixture) wantFinding(text string) {
 }
 
 func TestAgentIsForgottenOnceItsNodeHasBeenGoneForLong(t *testing.T) {
-	f := newFixture(t, state.CloudLevel)
+	f := newFixture(t)
 	f.wantAfter(0, "counted")
 	f.wantAfter(after-time.Second, "counted")
 	f.wantAfter(time.Second, "forgotten")
-}
-
-func TestAgentIsForgottenButNotMarkedDuringAnUpgrade(t *testing.T) {
-	f := newFixture(t, state.CloudLevel-1)
-	f.raftErr = wire.Errorf(wire.CodeUnavailable, "no leader")
-	f.wantAfter(0, "counted")
-	f.wantAfter(after, "counted")
-
-	f.raftErr = nil
-	f.wantAfter(0, "forgotten")
 }
 
 func TestWaitBeginsAgain(t *testing.T) {
@@ -111,7 +101,7 @@ func TestWaitBeginsAgain(t *testing.T) {
 		"another one leads": func(f *fixture, on bool) { f.term = map[bool]uint64{true: 0, false: 3}[on] },
 	} {
 		t.Run(desc, func(t *testing.T) {
-			f := newFixture(t, state.CloudLevel)
+			f := newFixture(t)
 			f.wantAfter(0, "counted")
 
 			interrupt(f, true)
@@ -126,7 +116,7 @@ func TestWaitBeginsAgain(t *testing.T) {
 }
 
 func TestFailedCallIsNoDeletion(t *testing.T) {
-	f := newFixture(t, state.CloudLevel)
+	f := newFixture(t)
 	f.apiErr = errors.New("forbidden")
 	f.wantAfter(0, "counted")
 	f.wantAfter(after, "counted")
@@ -143,7 +133,7 @@ func TestFailedCallIsNoDeletion(t *testing.T) {
 }
 
 func TestAgentStaysWithoutProofOfADeletion(t *testing.T) {
-	wrongServer, onServer := newFixture(t, state.CloudLevel), newFixture(t, state.CloudLevel)
+	wrongServer, onServer := newFixture(t), newFixture(t)
 	wrongServer.exists["n1"] = false
 	onServer.Must(t, registration("n2", "process"))
 
@@ -154,7 +144,7 @@ func TestAgentStaysWithoutProofOfADeletion(t *testing.T) {
 }
 
 func TestAgentWithTheOnlyCopyStopsCountingButStays(t *testing.T) {
-	f := newFixture(t, state.CloudLevel)
+	f := newFixture(t)
 	external := &wire.ExternalStorage{Address: "db.example:4000"}
 	bucket := wire.StorageSpec{NodeTag: "site", External: external, Exclusive: true, Bodies: &wire.Bodies{Node: "n2", Identity: "0123456789abcdef"}}
 	f.Must(t, state.CreateStorage{ID: "corpus", Spec: bucket})
@@ -177,7 +167,7 @@ func TestAgentWithTheOnlyCopyStopsCountingButStays(t *testing.T) {
 }
 
 func TestAgentStaysWhileAClusterMayWaitForItsBackup(t *testing.T) {
-	f := newFixture(t, state.CloudLevel)
+	f := newFixture(t)
 	f.Must(t, state.CreateClusters{Names: []wire.ClusterName{"c"}, Spec: wire.ClusterSpec{NodeTag: "site", Replicas: 3, Quorum: 2, Backup: true}})
 	report := func(role wire.Role, readyMembers int) {
 		row, _ := f.View().Cluster("c")
@@ -199,7 +189,7 @@ func TestAgentStaysWhileAClusterMayWaitForItsBackup(t *testing.T) {
 }
 
 func TestAgentThatRaftKeepsLosesNothing(t *testing.T) {
-	f := newFixture(t, state.CloudLevel)
+	f := newFixture(t)
 	f.raftErr = wire.Errorf(wire.CodeConflict, "agent is alive")
 	f.wantAfter(0, "counted")
 	f.wantAfter(after, "deleted")

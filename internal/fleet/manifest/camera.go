@@ -50,7 +50,7 @@ func (in *ingestion) readCameraFile(dir string) error {
 }
 
 // CompareCameras asks the agent which of the manifest's camera secrets it has already, and masks
-// those, so that a plan does not list them. A caller who may not ask, or an older agent, leaves
+// those, so that a plan does not list them. A caller who may not ask leaves
 // the secrets in place.
 func (m *Manifest) CompareCameras(ctx context.Context, c *client.Client, d *Deployment) error {
 	live := indexBy(d.ingestions, func(in ingestion) wire.SourceID { return in.Source })
@@ -68,7 +68,7 @@ func (m *Manifest) CompareCameras(ctx context.Context, c *client.Client, d *Depl
 			continue
 		}
 		switch same, err := c.HasCamera(ctx, in.Source, in.Camera.URL, in.Camera.Login); {
-		case errors.Is(err, wire.ErrForbidden), errors.Is(err, wire.ErrNotFound):
+		case errors.Is(err, wire.ErrForbidden):
 			return nil
 		case err != nil:
 			return err

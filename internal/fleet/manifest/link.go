@@ -11,9 +11,6 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// linkFormat is the first data format with links.
-const linkFormat = 7
-
 // link is a link of one bucket, or of a whole set.
 type link struct {
 	Bucket wire.FrameDBID `json:"bucket"`
@@ -111,7 +108,7 @@ func (m *Manifest) CheckOrigins(ctx context.Context, c *client.Client, d *Deploy
 		l := &m.Links[i]
 		wanted, values, exists := d.changesOf(*l)
 		isHere := (wanted.Node == "" || wanted.Node == d.node) && !m.isOfASet(l, d)
-		if !isHere || (exists && len(values) == 0) || wanted.Validate() != nil || d.checkKnowsLinks() != nil {
+		if !isHere || (exists && len(values) == 0) || wanted.Validate() != nil {
 			continue
 		}
 
@@ -129,15 +126,6 @@ func (m *Manifest) isOfASet(l *link, d *Deployment) bool {
 		return live[0].Bodies.Set != ""
 	}
 	return !slices.ContainsFunc(m.Buckets, func(b bucket) bool { return b.Name == l.Bucket && !b.EachNode })
-}
-
-func (d *Deployment) checkKnowsLinks() error {
-	for _, m := range d.members {
-		if m.Alive && m.DataFormat > 0 && m.DataFormat < linkFormat {
-			return errors.New("the agent on " + string(m.Name) + " does not support links: upgrade it")
-		}
-	}
-	return nil
 }
 
 // overlaps reports whether one folder lies in the other.

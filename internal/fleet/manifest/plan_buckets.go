@@ -2,15 +2,11 @@ package manifest
 
 import (
 	"cmp"
-	"errors"
 	"slices"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/fleet/eachnode"
 )
-
-// bucketFormat is the first data format with buckets.
-const bucketFormat = 6
 
 func (p *planner) planBuckets() {
 	live := indexBy(p.live.storage, func(s wire.PersistentInstance) wire.FrameDBID { return s.ID })
@@ -145,12 +141,6 @@ func (p *planner) checkSetName(e entry, b *bucket) error {
 }
 
 func (p *planner) checkNewBucket(b *bucket) error {
-	for _, m := range p.live.members {
-		if m.Alive && m.DataFormat > 0 && m.DataFormat < bucketFormat {
-			return errors.New("the agent on " + string(m.Name) + " does not support buckets: upgrade it")
-		}
-	}
-
 	if b.Store != "" && !slices.Contains(p.live.stores, b.Store) {
 		return invalid("store", "the agent has no store %q: add it to the setting stores of all agents, and restart them", b.Store)
 	}
@@ -185,7 +175,7 @@ func (p *planner) updateBucket(e entry, b *bucket, old wire.StorageSpec, s stora
 	}
 }
 
-// withoutTiDB leaves out an engine that older agents would refuse. On Kubernetes, the other fields of the
+// withoutTiDB spells the engine as the agent stores it. On Kubernetes, the other fields of the
 // spec ask for TiDB too.
 func (p *planner) withoutTiDB(s storage) storage {
 	if p.live.driver == "kubernetes" && s.External == nil && s.Bodies.Engine == wire.EngineTiDB {

@@ -35,7 +35,7 @@ func (p *planner) planClusters() {
 		case exists && p.check(e, p.checkExisting(e, old.NodeTag, c.NodeTag), checkSameNode(old.Node, c.Node), wanted.CheckFor(&old.ClusterSpec),
 			(&wire.UpdateCluster{AcrossNodes: &spec.AcrossNodes}).CheckFixed(&old.ClusterSpec), p.checkKubernetes(&spec)):
 			p.updateCluster(e, old, wanted)
-		case !exists && p.check(e, p.checkNew(e, c.NodeTag), spec.CheckNew(), p.checkNode(&spec),
+		case !exists && p.check(e, p.checkNew(e, c.NodeTag), spec.CheckNew(), spec.CheckNode(p.live.members),
 			spec.CheckNodes(wire.UsableNodes(p.live.members, c.NodeTag)), p.checkKubernetes(&spec)):
 			p.create(e, nil, wanted.create)
 		}
@@ -49,21 +49,6 @@ func (p *planner) isAcrossNodes(c cluster, live map[wire.ClusterName]wire.Cluste
 	}
 	spec := c.spec()
 	return spec.GoesAcrossNodes(p.live.driver, p.live.members)
-}
-
-// checkNode checks the node of a new cluster.
-func (p *planner) checkNode(spec *wire.ClusterSpec) error {
-	var older []wire.NodeName
-	for _, m := range p.live.members {
-		if m.Alive && m.DataFormat > 0 && m.DataFormat < 5 {
-			older = append(older, m.Name)
-		}
-	}
-	if spec.Node != "" && len(older) > 0 {
-		return invalid("node", "the agents on %v do not support it: upgrade them", older)
-	}
-
-	return spec.CheckNode(p.live.members)
 }
 
 func checkSameNode(old, node wire.NodeName) error {
@@ -141,7 +126,7 @@ func (p *planner) planStorage() {
 		p.check(e, p.checkDefaultDatabase(i, live))
 		s.StorageSpec = normalizeStorage(s.StorageSpec)
 		p.storage[s.ID] = true
-		if !p.check(e, inField("framedb_id", s.ID.Validate()), p.declare(e), checkNoBucket(s), s.Validate(), p.checkFallbacks(s.External)) {
+		if !p.check(e, inField("framedb_id", s.ID.Validate()), p.declare(e), checkNoBucket(s), s.Validate()) {
 			continue
 		}
 		if old, exists := live[s.ID]; exists && old.Bodies == nil {
@@ -236,15 +221,10 @@ func (p *planner) updateStorage(e entry, old wire.StorageSpec, s storage) {
 	}
 	fields := fieldsOf(values)
 	u := wire.UpdateStorage{StorageSize: &s.StorageSize, Replicas: &s.Replicas, External: s.External, Exclusive: &s.Exclusive,
+		Copies: s.Copies, Kubernetes: &s.Kubernetes,
 		Parameters: &wire.StorageParameters{PD: orEmpty(s.Parameters.PD), TiKV: orEmpty(s.Parameters.TiKV), TiDB: orEmpty(s.Parameters.TiDB)}}
-	if slices.Contains(fields, "copies") { // older agents refuse the field
-		u.Copies = s.Copies
-	}
 	if s.Bodies != nil {
 		u.Bodies = &wire.UpdateBodies{Size: &s.Bodies.Size}
-	}
-	if slices.Contains(fields, "kubernetes") { // older agents refuse the field
-		u.Kubernetes = &s.Kubernetes
 	}
 	if slices.Contains(fields, "backup") && p.check(e, p.checkBackup(s.Backup)) {
 		u.Backup = cmp.Or(s.Backup, &wire.BackupPlan{})
@@ -262,22 +242,6 @@ func (p *planner) updateStorage(e entry, old wire.StorageSpec, s storage) {
 		values, u.Password = append(values, Value{"password", hidden, hidden}), &s.password
 	}
 	p.update(e, values, storageRisks(s.ID, old, s.StorageSpec), func(ctx context.Context, c *client.Client) error { return errorOf(c.UpdateStorage(ctx, s.ID, u, 0)) })
-}
-
-// fallbacksFormat is the first data format with several addresses of an external database.
-const fallbacksFormat = 6
-
-func (p *planner) checkFallbacks(external *wire.ExternalStorage) error {
-	if external == nil || external.Fallbacks == "" {
-		return nil
-	}
-
-	for _, m := range p.live.members {
-		if m.Alive && m.DataFormat != 0 && m.DataFormat < fallbacksFormat {
-			return invalid("external.fallbacks", "the agent on %s supports only one address: upgrade it, or omit this field", m.Name)
-		}
-	}
-	return nil
 }
 
 func (p *planner) checkBackup(plan *wire.BackupPlan) error {

@@ -24,7 +24,7 @@ func (p *planner) planLinks(prune bool) {
 			continue
 		}
 		if !exists || len(values) > 0 {
-			p.check(e, p.live.checkKnowsLinks(), p.checkNodeOfLink(wanted.Node), l.originErr)
+			p.check(e, p.checkNodeOfLink(wanted.Node), l.originErr)
 		}
 
 		put := func(ctx context.Context, c *client.Client) error {

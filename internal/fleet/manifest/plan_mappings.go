@@ -64,7 +64,7 @@ func (p *planner) clusterFor(m mapping, onTag map[wire.NodeTag]*wire.Cluster) (*
 		if onTag[m.NodeTag] == nil {
 			return nil, invalid("node_tag", "no cluster would be on %.80q: add one to clusters", m.NodeTag)
 		}
-		return onTag[m.NodeTag], p.checkCanPlace()
+		return onTag[m.NodeTag], nil
 	}
 
 	if err := cmp.Or(inField("cluster", m.Cluster.Validate()), p.checkCluster("cluster", m.Cluster)); err != nil {
@@ -75,18 +75,6 @@ func (p *planner) clusterFor(m mapping, onTag map[wire.NodeTag]*wire.Cluster) (*
 		return nil, invalid("node_tag", "cluster %q is on %q, not on %.80q: omit this field", m.Cluster, to.NodeTag, m.NodeTag)
 	}
 	return to, nil
-}
-
-// placedFormat is the first data format with placed mappings.
-const placedFormat = 5
-
-func (p *planner) checkCanPlace() error {
-	for _, m := range p.live.members {
-		if m.Alive && m.DataFormat != 0 && m.DataFormat < placedFormat {
-			return invalid("cluster", "the agent on %s cannot place sources: upgrade it, or give a cluster", m.Name)
-		}
-	}
-	return nil
 }
 
 // updateMapping leaves a placed mapping on the cluster where it is.

@@ -141,7 +141,7 @@ func (p *planner) planGroups() {
 			continue
 		}
 		p.update(e, changedValues(old, g), risks, func(ctx context.Context, c *client.Client) error {
-			return updateGroup(ctx, c, g, old.Forward)
+			return updateGroup(ctx, c, g)
 		})
 	}
 }
@@ -152,13 +152,10 @@ func createGroup(ctx context.Context, c *client.Client, g wire.CreateGroup) erro
 	if err != nil || (made.Spread == g.Spread && made.Forward == g.Forward) {
 		return err
 	}
-	return updateGroup(ctx, c, g, made.Forward)
+	return updateGroup(ctx, c, g)
 }
 
-func updateGroup(ctx context.Context, c *client.Client, g wire.CreateGroup, forwards bool) error {
-	u := wire.UpdateGroup{Sources: g.Sources, KeepLast: &g.KeepLast, Spread: &g.Spread, NodeTag: &g.NodeTag}
-	if g.Forward != forwards { // older agents refuse the field
-		u.Forward = &g.Forward
-	}
+func updateGroup(ctx context.Context, c *client.Client, g wire.CreateGroup) error {
+	u := wire.UpdateGroup{Sources: g.Sources, KeepLast: &g.KeepLast, Spread: &g.Spread, NodeTag: &g.NodeTag, Forward: &g.Forward}
 	return errorOf(c.UpdateGroup(ctx, g.Name, u))
 }

@@ -129,17 +129,11 @@ func TestPlanRefusesBadEntries(t *testing.T) {
 	}
 }
 
-func TestPlanChangesFallbacksOnceAgentsSupportThem(t *testing.T) {
+func TestPlanChangesFallbacks(t *testing.T) {
 	const text = "storage: [{framedb_id: db, node_tag: t, external: {address: 'a:1', fallbacks: 'b:1,c:1'}}]"
 	d := running()
 	d.storage[0].StorageSpec = normalizeStorage(wire.StorageSpec{NodeTag: "t", External: &wire.ExternalStorage{Address: "a:1"}})
 
-	d.members[0].DataFormat = fallbacksFormat - 1
-	if _, err := planOf(t, text, d, false); err == nil || !strings.Contains(err.Error(), "external.fallbacks: the agent on n") {
-		t.Errorf("got %v, want it to name the field and the older agent", err)
-	}
-
-	d.members[0].DataFormat = fallbacksFormat
 	plan, err := planOf(t, text, d, false)
 	if err != nil || len(plan.Changes) != 1 || !strings.Contains(fmt.Sprint(plan.Changes[0].Values), "b:1,c:1") {
 		t.Errorf("got %+v and %v, want a change of the fallbacks", plan, err)

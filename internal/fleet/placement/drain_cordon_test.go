@@ -4,13 +4,11 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
 func TestPodLeavesACordonedNodeOnlyAfterADrain(t *testing.T) {
 	s := newSite(t, 1)
-	s.do(state.RecordFeatureLevel{Level: int(feature.Stamps)})
 	s.do(state.RegisterNode{Node: wire.Node{Name: "n1", Tags: []wire.NodeTag{"site"}, Cordoned: true}})
 	single := &wire.Cluster{ClusterSpec: wire.ClusterSpec{NodeTag: "site", Replicas: 1}}
 

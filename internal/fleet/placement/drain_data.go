@@ -81,7 +81,6 @@ func linksScannedBy(v *state.View, name wire.NodeName) (links []wire.LinkStatus)
 
 func (r *drainReport) addLinks(links []wire.LinkStatus) {
 	hasSuccessor := slices.ContainsFunc(r.view.Nodes(), func(n *wire.Node) bool { return r.alive[n.Name] && !n.Draining })
-	hasSuccessor = hasSuccessor && r.view.HasCloud() // an older agent takes nothing over
 
 	for _, link := range links {
 		item := wire.DrainItem{Instance: link.Bucket, Command: findings.MoveLinkCommand(&link)}

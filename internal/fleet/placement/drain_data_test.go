@@ -64,7 +64,7 @@ func TestDrainWaitsForWhatTheNodeHasYetToSend(t *testing.T) {
 	}
 }
 
-func TestDrainWaitsForASharedLinkOnlyIfAgentsTakeItOver(t *testing.T) {
+func TestDrainWaitsForASharedLinkThatAnotherNodeTakesOver(t *testing.T) {
 	s := newSite(t, 2)
 	external := &wire.ExternalStorage{Address: "db.example:4000"}
 	bucket := wire.StorageSpec{NodeTag: "site", External: external, Exclusive: true, Bodies: &wire.Bodies{Store: "ceph", Identity: "0123456789abcdef"}}
@@ -72,12 +72,6 @@ func TestDrainWaitsForASharedLinkOnlyIfAgentsTakeItOver(t *testing.T) {
 		state.PutLink{Bucket: "bucket", Spec: wire.LinkSpec{Folder: "nas/", Origin: "/nas", Node: "n1", Shared: true}})
 
 	status := s.mover.Planner.DrainStatus(t.Context(), s.View(), "n1")
-	if !strings.Contains(fmt.Sprint(status.Staying), `"nas/"`) {
-		t.Errorf("got %+v beside older agents, want the link to stay", status)
-	}
-
-	s.Must(t, state.RecordFeatureLevel{Level: state.CloudLevel})
-	status = s.mover.Planner.DrainStatus(t.Context(), s.View(), "n1")
 	if !strings.Contains(fmt.Sprint(status.Pending), `"nas/"`) {
 		t.Errorf("got %+v, want the link pending", status)
 	}

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -15,9 +14,6 @@ import (
 func PodMustLeave(v *state.View, c *wire.Cluster, name wire.NodeName) bool {
 	if c.Replicas != 1 || c.Backup || c.Node != "" || c.Status.Phase == wire.PhaseRemoving {
 		return false
-	}
-	if feature.Level(v.FeatureLevel()) < feature.Stamps {
-		return false // an older owner moves nothing
 	}
 
 	node, registered := v.Node(name)

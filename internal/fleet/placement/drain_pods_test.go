@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -21,9 +20,6 @@ func TestPodMustLeaveOnlyIfAnEvictionWouldEmptyIt(t *testing.T) {
 	single := wire.ClusterSpec{Replicas: 1}
 
 	s.do(state.DrainNode{Name: "n1", Draining: true})
-	check(single, "n1", false)
-
-	s.do(state.RecordFeatureLevel{Level: int(feature.Stamps)})
 	check(single, "n1", true)
 	check(single, "n2", false)
 	check(wire.ClusterSpec{Replicas: 2}, "n1", false)

@@ -188,8 +188,7 @@ func (m *Mover) findLeaving(f *fleet, clusters []*wire.Cluster, p *probes, now t
 	leaving := map[wire.ClusterName]condition{}
 	silent := map[tenure]silence{}
 	for _, c := range clusters {
-		// Older agents cannot confirm that a camera has stopped.
-		lacksRedis := hasHosts(f.view) && !c.AcrossNodes && f.view.HasPlaced(c.Name) && p.lacksRedis(f, c)
+		lacksRedis := !c.AcrossNodes && f.view.HasPlaced(c.Name) && p.lacksRedis(f, c)
 		mayLeave := m.mayLeave(f.view, c, p)
 		if !mayLeave && !lacksRedis {
 			continue
@@ -342,7 +341,7 @@ func (m *Mover) move(ctx context.Context, d departure) error {
 		return nil // the leader reports that itself
 	}
 
-	if !d.dead && d.kind.isCamera() && hasHosts(m.Store.View()) {
+	if !d.dead && d.kind.isCamera() {
 		stopping, cancel := context.WithTimeout(ctx, stopTimeout)
 		defer cancel()
 		if err := m.stop(stopping, d.node, stopOrder{d.Source, d.ModifyIndex}); err != nil {

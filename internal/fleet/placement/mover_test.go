@@ -88,7 +88,6 @@ func TestDeathAvoidsASilentNodeThatGossipStillTrusts(t *testing.T) {
 
 func TestDeathIsReportedOnceToEachGroup(t *testing.T) {
 	s := newSite(t, 0)
-	s.do(state.RecordFeatureLevel{Level: state.FleetLevel})
 	s.addCameras("c1", 1)
 	s.do(state.JoinGroup{Name: "stage", Sources: []string{"c1-*"}, KeepLast: 1, Forward: true})
 	s.do(state.JoinGroup{Name: "reader", Sources: []string{"stage.*"}, KeepLast: 1})

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -84,7 +83,6 @@ func newPlant(t *testing.T, size int) *plant {
 		site: newSite(t, 0), nodes: map[wire.NodeName]*plantNode{},
 		dark: map[wire.SourceID]bool{}, moves: map[wire.SourceID]int{}, litAt: map[wire.SourceID]int64{},
 	}
-	p.do(state.RecordFeatureLevel{Level: int(feature.Buckets)})
 	p.do(state.CreateStorage{ID: "archive", Spec: wire.StorageSpec{NodeTag: "site"}})
 
 	for i := 1; i <= size; i++ {

@@ -97,7 +97,7 @@ func neededPorts(v *state.View, p *probes) (ports []port) {
 
 	for _, c := range withChoice(v, placedTags(v)) {
 		node := nodeOf(c)
-		if !hasHosts(v) || !p.alive[node] || c.AcrossNodes {
+		if !p.alive[node] || c.AcrossNodes {
 			continue
 		}
 

@@ -69,16 +69,6 @@ func TestPortsAreCheckedByFourNeighbors(t *testing.T) {
 	}
 }
 
-func TestPortsAreNotCheckedBesideOlderAgents(t *testing.T) {
-	s := newSite(t, 0)
-	s.addCameras("c1", 1)
-
-	all := &probes{alive: map[wire.NodeName]bool{"n1": true}, running: runs{"c1": {}}}
-	if got := neededPorts(s.View(), all); len(got) > 0 {
-		t.Errorf("got the ports %v, want none", got)
-	}
-}
-
 func TestHostReachesAPortIfOneMemberAnswersThere(t *testing.T) {
 	p := newPlant(t, 3)
 	p.do(state.ReportCluster{

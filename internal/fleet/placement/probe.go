@@ -95,10 +95,6 @@ func (m *Mover) probeAgents(ctx context.Context, v *state.View, clusters []*wire
 		report *report
 	}
 	answers := inParallel(nodes, func(n *wire.Node) answer {
-		if !hasHosts(v) {
-			return answer{alive: m.Answers(ctx, n)}
-		}
-
 		r, err := ask[report](ctx, m.Network, n.Name, request{Try: m.trials[n.Name]})
 		if err != nil {
 			return answer{}

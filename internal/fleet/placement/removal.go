@@ -103,11 +103,7 @@ func (f *fleet) clear(from *wire.Cluster, l layout, leaving []wire.ClusterName) 
 		}
 		to.count(k, 1)
 
-		cmd := state.ReassignSource{Source: m.Source, NodeTag: m.NodeTag, Cluster: to.name}
-		if f.view.HasFleet() {
-			cmd.ModifyIndex = m.ModifyIndex
-		}
-		moves = append(moves, cmd)
+		moves = append(moves, state.ReassignSource{Source: m.Source, NodeTag: m.NodeTag, Cluster: to.name, ModifyIndex: m.ModifyIndex})
 	}
 	return moves, nil
 }

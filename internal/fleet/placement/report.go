@@ -5,8 +5,6 @@ import (
 	"encoding/json"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
-	"github.com/framedb/framedb/raftstore/state"
 )
 
 // callPrefix tells this package's requests from the others on the Raft port. JSON follows it.
@@ -59,9 +57,6 @@ type reading struct {
 	// Stored counts the frames that the cluster has taken, or has counted as skipped.
 	Stored int64 `json:"stored,omitempty"`
 }
-
-// hasHosts reports whether all agents answer this package's requests.
-func hasHosts(v *state.View) bool { return v.FeatureLevel() >= int(feature.Buckets) }
 
 // ask sends a request to an agent, and decodes its answer.
 func ask[T any](ctx context.Context, network Network, to wire.NodeName, req request) (answer T, err error) {

@@ -184,16 +184,6 @@ func TestDarkCameraWaitsForItsStop(t *testing.T) {
 	p.wantFinding("n2", "cannot move")
 }
 
-func TestDarkCameraStaysWhileAnAgentIsOlder(t *testing.T) {
-	s := newSite(t, 0)
-	s.do(state.RecordFeatureLevel{Level: state.FleetLevel})
-	s.addCameras("c1", 1)
-	s.mover.fakeRedis = func([]*wire.Cluster) runs { return runs{"c1": nil, "c2": {}, "c3": {}} }
-
-	s.roundAt(0, "[1 0 0]")
-	s.roundAt(100, "[1 0 0]")
-}
-
 func TestNodeThatGivesNoReportKeepsItsCamera(t *testing.T) {
 	p := newPlant(t, 3)
 	p.breakPart(hungReport, "n2")

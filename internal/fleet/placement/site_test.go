@@ -38,7 +38,7 @@ func newSite(t *testing.T, maxCameras int) *site {
 	pool := clusterpool.New(frames.Config{}, nil)
 	pool.Close()
 	s.mover = &Mover{
-		Planner: NewPlanner("process", s.members, pool), Store: s, Groups: s, Logger: slog.New(slog.DiscardHandler),
+		Planner: NewPlanner("process", s.members, pool), Store: s, Groups: s, Network: s, Logger: slog.New(slog.DiscardHandler),
 		Leader:      func() (bool, uint64) { return true, s.term },
 		Answers:     func(_ context.Context, n *wire.Node) bool { return !s.dead[n.Name] },
 		ServesAPI:   func(context.Context, *wire.Node) bool { return false },
@@ -52,6 +52,14 @@ func (s *site) members() (all []wire.Member) {
 		all = append(all, wire.Member{Name: n.Name, Alive: !s.dead[n.Name]})
 	}
 	return all
+}
+
+// Call answers for each live node, which has no trouble to report, and stops each camera at once.
+func (s *site) Call(_ context.Context, to wire.NodeName, _ []byte) ([]byte, error) {
+	if s.dead[to] {
+		return nil, wire.ErrUnavailable
+	}
+	return []byte("{}"), nil
 }
 
 func (s *site) PrepareMove(_ context.Context, source wire.SourceID, _ wire.NodeTag, _ wire.ClusterName) error {

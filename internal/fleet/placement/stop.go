@@ -20,7 +20,7 @@ func (p *Planner) StopCamera(ctx context.Context, source wire.SourceID, tag wire
 	v := raft.View()
 	m, mapped := v.Mapping(source, tag)
 	target, exists := v.Cluster(to)
-	if !mapped || !exists || m.Stage != nil || !hasHosts(v) || !LeadsCamera(v, source, tag) {
+	if !mapped || !exists || m.Stage != nil || !LeadsCamera(v, source, tag) {
 		return
 	}
 	if target.NodeTag != tag || target.Status.Phase == wire.PhaseRemoving {

@@ -48,7 +48,7 @@ func (p *Planner) AskLeader(raft Raft) { p.verdicts.raft = raft }
 
 // get returns a verdict that is at most maxAge old. It is empty if the leader does not answer.
 func (s *verdicts) get(v *state.View, maxAge time.Duration) verdict {
-	if s.raft == nil || !hasHosts(v) || len(v.Nodes()) < 2 {
+	if s.raft == nil || len(v.Nodes()) < 2 {
 		return verdict{Informed: true} // there is nothing to learn
 	}
 

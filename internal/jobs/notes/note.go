@@ -66,14 +66,14 @@ type Note struct {
 	Scope keysource.Scope `json:"scope,omitzero"`
 	Join  *JoinRequest    `json:"join,omitempty"`
 
-	// Selection is the one for which counts are wanted. An older agent sends none.
+	// Selection is the one for which counts are wanted.
 	Selection *wire.JobSelection `json:"selection,omitempty"`
 	Version   string             `json:"version,omitempty"`
 
 	Ref   schedule.Ref    `json:"ref,omitzero"`
 	Refs  []schedule.Ref  `json:"refs,omitempty"`
 	Tasks []schedule.Task `json:"tasks,omitempty"`
-	// More adds the Refs to those that have started. An older coordinator blames a crash only on these.
+	// More adds the Refs to those that have started.
 	More bool `json:"more,omitempty"`
 	// IsShared says that another coordinator may have finished the Tasks since they were listed.
 	IsShared bool           `json:"is_shared,omitempty"`

@@ -19,7 +19,7 @@ func stamped(state State, number uint64) Member {
 
 // clusterOf returns a cluster with backup whose Sentinels name member 0. A member's port is its ordinal.
 func clusterOf(members ...Member) Cluster {
-	c := Cluster{Name: "c", Backup: true, Record: Record{Created: created, Stamps: true, LastMaster: "m0"}}
+	c := Cluster{Name: "c", Backup: true, Record: Record{Created: created, LastMaster: "m0"}}
 	for i, m := range members {
 		m.ID, m.Addr = wire.FrameDBID(fmt.Sprint("m", i)), wire.Endpoint{Host: "h", Port: i}
 		c.Members = append(c.Members, m)
@@ -153,10 +153,9 @@ func TestChooseAdvisesForceOnlyWhereTheOwnerAcceptsIt(t *testing.T) {
 		change  func(*Cluster)
 		want    string // the end of the reason
 	}{
-		"a master that is loading":  {[]Member{{Runs: true, Loading: true}, stopped}, func(*Cluster) {}, "waits for m0, which is loading its data"},
-		"a master below the note":   {[]Member{stamped(Replica, 7), absent, stamped(Master, 7)}, namesLast, "keeps only the data of m2"},
-		"a master of one Sentinel":  {[]Member{stamped(Master, 7), stopped}, disagrees, "waits until they agree"},
-		"an agent before format 12": {[]Member{absent, stopped}, func(c *Cluster) { c.Record.Stamps = false }, "whose data may be newer"},
+		"a master that is loading": {[]Member{{Runs: true, Loading: true}, stopped}, func(*Cluster) {}, "waits for m0, which is loading its data"},
+		"a master below the note":  {[]Member{stamped(Replica, 7), absent, stamped(Master, 7)}, namesLast, "keeps only the data of m2"},
+		"a master of one Sentinel": {[]Member{stamped(Master, 7), stopped}, disagrees, "waits until they agree"},
 	} {
 		c := clusterOf(test.members...)
 		test.change(&c)

@@ -13,12 +13,10 @@ const Tolerance = 2
 // begins when a loss is accepted, so that the copies that were given up cannot win afterwards.
 const eraLength = 1 << 32
 
-// Record is what Raft knows about a cluster's data. The zero Record describes a new cluster without stamps.
+// Record is what Raft knows about a cluster's data. The zero Record describes a new cluster.
 type Record struct {
 	// Created is the cluster's create index. A stamp with another index counts as no stamp.
 	Created uint64
-	// Stamps says that all agents know stamps and held members.
-	Stamps bool
 	// Noted is a stamp that a majority has had, or the start of the present era.
 	Noted uint64
 	// LastMaster is empty until the cluster has had a master.

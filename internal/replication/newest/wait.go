@@ -62,10 +62,6 @@ func (c *Cluster) waitForSentinel() Choice {
 // toForce returns the member that loses least by a forced failover, or nil if the owner would refuse one.
 // Beside a master that a Sentinel names, the owner accepts only that master, and only if its data is older.
 func (c *Cluster) toForce() *Member {
-	if !c.Record.Stamps {
-		return nil
-	}
-
 	if master := c.find(c.leadsNewestEpoch); master != nil {
 		if c.Backup && c.lacks(master, c.Record.Noted) {
 			return master

@@ -7,13 +7,11 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/internal/testkit/storetest"
-	"github.com/framedb/framedb/raftstore/state"
 )
 
-func TestVersionsAreAnnouncedAheadOnceAllSweepsKnowRecords(t *testing.T) {
+func TestVersionsAreAnnouncedAheadOnEachNode(t *testing.T) {
 	t.Parallel()
 	raft := storetest.New()
 	service := buckets.New(buckets.Config{Node: "n1", Dir: t.TempDir(), View: raft.View})
@@ -27,11 +25,8 @@ func TestVersionsAreAnnouncedAheadOnceAllSweepsKnowRecords(t *testing.T) {
 		t.Error("got no Recorded on the bucket's node, want one for its sweep")
 	}
 
-	for _, level := range []feature.Level{feature.Stamps, feature.Copies} {
-		raft.Must(t, state.RecordFeatureLevel{Level: int(level)})
-		if want := level == feature.Copies; (own.SpareLife() > 0) != want || (distant.SpareLife() > 0) != want {
-			t.Errorf("level %d: got the lives %v and %v, want spares: %v", level, own.SpareLife(), distant.SpareLife(), want)
-		}
+	if own.SpareLife() <= 0 || distant.SpareLife() <= 0 {
+		t.Errorf("got the lives %v and %v, want spares on both nodes", own.SpareLife(), distant.SpareLife())
 	}
 }
 

@@ -15,8 +15,7 @@ import (
 	"github.com/framedb/framedb/internal/storage/sqlstore"
 )
 
-// The records have a folder of their own in the bucket's folder. It is closed to other users, and an
-// agent of format 6 does not look into it.
+// The records have a folder of their own in the bucket's folder. It is closed to other users.
 //
 //	records/                mode 0700, like its subfolders
 //	  complete              exists once each body has had a record; its mtime is that of markSynced

@@ -85,7 +85,7 @@ func (s *Service) prepare(ctx context.Context, p *wire.PersistentInstance, at sq
 		return err
 	}
 
-	if dir := s.Dir(p); dir != nil && s.allAgentsRecord() && !dir.hasBodies() {
+	if dir := s.Dir(p); dir != nil && !dir.hasBodies() {
 		return dir.markAllRecorded()
 	}
 	return nil

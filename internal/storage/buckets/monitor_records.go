@@ -30,9 +30,6 @@ type recordPass struct {
 // after a put has left one out. It must not be called concurrently.
 func (m *Monitor) Record(ctx context.Context, now time.Time) {
 	overdue := m.service.unrecorded.takeOlder(now.Add(-recordPatience))
-	if !m.service.allAgentsRecord() {
-		return
-	}
 
 	m.mu.Lock()
 	before := m.passes

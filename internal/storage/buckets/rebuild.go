@@ -33,8 +33,8 @@ func (d *Dir) CheckRebuild() error {
 		return err
 	}
 	return wire.InField("rebuild", wire.Errorf(wire.CodeConflict,
-		"the files in %s do not all have records, so a rebuild would miss objects. An agent writes them once all agents are upgraded, "+
-			"and needs the database for that. Put the database back, or restore a backup into a new bucket", d.path))
+		"the files in %s do not all have records, so a rebuild would miss objects. "+
+			"The agent needs the database to write them. Put the database back, or restore a backup into a new bucket", d.path))
 }
 
 // FormerOpener is a driver that can open a database which it has set aside in dir.

@@ -11,7 +11,6 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/storage/bodies"
 )
 
@@ -19,18 +18,8 @@ import (
 // It covers the kernel's own delay after a killed agent, and a clock that is set back.
 const recentRecords = 10 * time.Minute
 
-// allAgentsRecord reports whether no agent is left that puts a body without its record.
-func (s *Service) allAgentsRecord() bool {
-	return s.cfg.View != nil && s.cfg.View().FeatureLevel() >= int(feature.Links)
-}
-
-// spareLife implements bodies.Bucket.SpareLife. It is 0 while an agent is left whose sweep gives up a body that has a record.
-func (s *Service) spareLife() time.Duration {
-	if s.cfg.View == nil || s.cfg.View().FeatureLevel() < int(feature.Copies) {
-		return 0
-	}
-	return 5 * time.Second
-}
+// spareLife is the result of bodies.Bucket.SpareLife.
+const spareLife = 5 * time.Second
 
 // unrecorded has the bodies that this agent has written, and that still wait for their records. So
 // it notices a put whose agent has died after the commit. It is safe for concurrent use.

@@ -17,7 +17,6 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/internal/testkit/buckettest"
@@ -222,10 +221,8 @@ func testOwnerWritesMissingRecords(r recorded) {
 	raft := storetest.New()
 	monitor, now := r.startMonitor(raft), time.Now()
 
-	monitor.Record(r.Context(), now)
-	wantErrorCode(r, "a rebuild beside older agents", r.Dir.CheckRebuild(), wire.CodeConflict)
+	wantErrorCode(r, "a rebuild before the records are written", r.Dir.CheckRebuild(), wire.CodeConflict)
 
-	raft.Must(r, state.RecordFeatureLevel{Level: int(feature.Links)})
 	monitor.Record(r.Context(), now)
 	r.must(r.Dir.CheckRebuild())
 	r.wantRecords("old")

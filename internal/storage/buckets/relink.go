@@ -80,7 +80,7 @@ func syncFile(path string) error {
 	return file.Sync()
 }
 
-// Link implements bodies.Linker. An agent below data format 13 lacks the route.
+// Link implements bodies.Linker.
 func (r remote) Link(ctx context.Context, from, to bodies.Name) error {
 	ctx, cancel := context.WithTimeout(ctx, stallLimit)
 	defer cancel()

@@ -110,9 +110,6 @@ func (r remote) Remove(context.Context, []bodies.Name) error {
 
 // WriteRecord implements bodies.Recorder.
 func (r remote) WriteRecord(ctx context.Context, name bodies.Name, record []byte) error {
-	if !r.service.allAgentsRecord() {
-		return nil // the other agent may lack the route; it writes the missing records after the upgrade
-	}
 
 	req, err := r.request(ctx, http.MethodPut, "bodies/"+name.String()+"/record", url.Values{}, bytes.NewReader(record))
 	if err != nil {

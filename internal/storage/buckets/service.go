@@ -176,7 +176,7 @@ func (s *Service) Bucket(p *wire.PersistentInstance) (*bodies.Bucket, error) {
 	bucket.Standbys = pages{s, p.ID}
 
 	if p.Bodies.Store == "" { // a store has no records, and each unused version would cost a request
-		bucket.SpareLife = s.spareLife
+		bucket.SpareLife = func() time.Duration { return spareLife }
 	}
 
 	if p.HasFilesOnMembers() {

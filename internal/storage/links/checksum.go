@@ -132,7 +132,7 @@ func (l *link) storeContents(ctx context.Context, files []*bodies.Entry) error {
 	}
 
 	return l.service.withTables(ctx, l.bucket, func(tables bodies.LinkTables) error {
-		if err := tables.Prepare(ctx); err != nil { // an older agent may have done the scan
+		if err := tables.Prepare(ctx); err != nil { // the last scan may be of data format 7
 			return err
 		}
 		return tables.PutContents(ctx, l.id(), rows)

@@ -42,7 +42,7 @@ func stateOf(info fs.FileInfo) bodies.FileState {
 	return state
 }
 
-// Stat is a file as it is now. It passes between agents, of which older ones send no state.
+// Stat is a file as it is now. It passes between agents.
 type Stat struct {
 	objects.Info
 	bodies.FileState

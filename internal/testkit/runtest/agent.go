@@ -24,7 +24,6 @@ import (
 	"github.com/framedb/framedb/internal/testkit/apitest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
-	"github.com/framedb/framedb/raftstore/state"
 )
 
 // Agent is an agent that has the cluster c1 on the tag node-1.
@@ -57,7 +56,6 @@ func StartAgent(t *testing.T, small ...wire.ClusterName) *Agent {
 		cfg.Consumers, cfg.Groups = hub, hub
 		cfg.Ingest = startIngest(t, cfg)
 	})
-	api.Propose(state.RecordFeatureLevel{Level: state.FleetLevel})
 
 	for name, cluster := range servers {
 		api.Cluster(name, cluster)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -25,9 +26,13 @@ type Store struct {
 	replicas []*Replica      // guarded by mu
 }
 
-// New returns an empty Store.
+// New returns a store without rows. It has this version's feature level, as that of a ready agent has.
 func New() *Store {
-	return &Store{State: state.New(), Now: func() time.Time { return time.Unix(1_700_000_000, 0) }}
+	s := &Store{State: state.New(), Now: func() time.Time { return time.Unix(1_700_000_000, 0) }}
+	if _, err := s.applyLocked("", state.RecordFeatureLevel{Level: int(feature.Latest)}); err != nil {
+		panic(err)
+	}
+	return s
 }
 
 // Propose applies a command. It returns the error of [Store.Refuse], or else that of the command.

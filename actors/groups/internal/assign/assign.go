@@ -40,8 +40,7 @@ func (s Selection) Has(source wire.SourceID) bool {
 // maxBalances bounds the retries of an assignment when the group changes concurrently.
 const maxBalances = 10
 
-// Balance shares the sources of one cluster evenly. That is all that a group with one consumer needs,
-// and all that agents before data format 5 agree with.
+// Balance shares the sources of one cluster evenly. That is all that a group with one consumer needs.
 func Balance(ctx context.Context, to *frames.Cluster, g wire.GroupName) error {
 	for range maxBalances {
 		s, err := clusterpool.Groups(to).GroupOwners(ctx, g)

@@ -24,7 +24,6 @@ func TestDrainSettlesCamerasAndThenTheirStages(t *testing.T) {
 
 	grouped := []byte(`{"groups":true}`)
 	store.Must(t,
-		state.RecordFeatureLevel{Level: state.FleetLevel},
 		state.RegisterNode{Node: wire.Node{Name: "n", Tags: []wire.NodeTag{"site"}}},
 		state.CreateClusters{Names: []wire.ClusterName{"old", "new"}, Spec: wire.ClusterSpec{NodeTag: "site", Replicas: 1, Quorum: 1}},
 		state.AssignOwner{Item: state.Item{Cluster: "old"}, Owner: "n"},

@@ -10,7 +10,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/framedb/framedb/actors/groups/internal/assign"
 	"github.com/framedb/framedb/actors/groups/internal/records"
 	"github.com/framedb/framedb/actors/groups/internal/timing"
 	"github.com/framedb/framedb/actors/internal/job"
@@ -129,13 +128,9 @@ func (k *Keeper) maintainOnce(ctx context.Context, log *slog.Logger, expire bool
 		if m.ID == "" {
 			break
 		}
+
+		// The other consumers share its sources, because only they see all clusters.
 		log.Warn("a consumer expired; its frames are redelivered to its group", "group", m.Group, "consumer", m.ID, "frames", held)
-		if k.Store != nil && k.Store.View().HasFleet() {
-			continue // the other consumers share its sources, because only they see all clusters
-		}
-		if err := assign.Balance(ctx, k.Cluster, m.Group); err != nil {
-			return ended, err
-		}
 	}
 	for {
 		g, more, err := clusterpool.Groups(k.Cluster).EndGroup(ctx)

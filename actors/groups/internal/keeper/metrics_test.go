@@ -97,7 +97,7 @@ func TestMetricsHaveNoAgeForAnEndedRun(t *testing.T) {
 func TestMetricsCountSourcesThatAreReadOnAnotherNode(t *testing.T) {
 	t.Parallel()
 	local := newFixture(t)
-	local.do(state.RecordFeatureLevel{Level: state.FleetLevel}, state.RegisterNode{Node: wire.Node{Name: "n2", Tags: []wire.NodeTag{"t1"}}})
+	local.do(state.RegisterNode{Node: wire.Node{Name: "n2", Tags: []wire.NodeTag{"t1"}}})
 	remote := local.addCluster("c2", "t1")
 	local.do(state.AssignOwner{Item: state.Item{Cluster: "c1"}, Owner: "n1"}, state.AssignOwner{Item: state.Item{Cluster: "c2"}, Owner: "n2"})
 

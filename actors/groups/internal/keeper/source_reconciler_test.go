@@ -65,7 +65,6 @@ func TestOldPlanDoesNotCloseNewerSubscription(t *testing.T) {
 func TestReconcilerWithOldViewDoesNotRestoreARemovedReader(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, "cam-1")
-	fx.do(state.RecordFeatureLevel{Level: state.FleetLevel})
 	fx.request(state.JoinGroup{Name: "d", Sources: []string{"cam-*"}, KeepLast: 100, Forward: true})
 	fx.put("cam-1", 1)
 

@@ -14,7 +14,6 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/groupstore"
 	"github.com/framedb/framedb/internal/testkit/storetest"
-	"github.com/framedb/framedb/raftstore/state"
 )
 
 // epoch is the time in the tests that tell the machine what has happened.
@@ -31,7 +30,6 @@ type consumer struct {
 // newConsumer returns a consumer with memberships that have not joined yet. It claims the frames in held.
 func newConsumer(t *testing.T, clusters int, held ...string) *consumer {
 	records := storetest.New()
-	records.Must(t, state.RecordFeatureLevel{Level: state.FleetLevel})
 
 	c := &consumer{}
 	c.Set = NewSet(Config{

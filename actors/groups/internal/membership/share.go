@@ -36,8 +36,7 @@ func (m *Membership) assignSources(ctx context.Context, j groupstore.Joined, red
 	unowned, all := r.unowned, r.rebalance
 	r.unowned, r.rebalance = nil, false // after an error, r.subscribed is nil
 
-	v := cfg.View()
-	if !v.HasFleet() || !m.set.hasPeers() {
+	if !m.set.hasPeers() {
 		if !all {
 			if done, err := m.store.ClaimSources(ctx, cfg.Self, unowned); done || err != nil {
 				return err
@@ -46,7 +45,7 @@ func (m *Membership) assignSources(ctx context.Context, j groupstore.Joined, red
 		return assign.Balance(ctx, m.cluster, cfg.Self.Group)
 	}
 
-	before := r.shared
+	v, before := cfg.View(), r.shared
 	r.shared = sharedAt{j.Generation, locality.MasterNode(v, m.cluster.Name()), v.TableIndex(wire.TableNodes)}
 	reasons := shareReasons{
 		consumerChanged: redescribed || !cfg.Host.IsOpen(),

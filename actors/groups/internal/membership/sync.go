@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/framedb/framedb/actors/groups/internal/assign"
 	"github.com/framedb/framedb/actors/groups/internal/timing"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/groupstore"
@@ -283,9 +282,6 @@ func (m *Membership) Leave(ctx context.Context) error {
 	if held > 0 {
 		cfg.Log.Info("a consumer left with frames that it had not acknowledged; they go to others", "frames", held)
 	}
-	if cfg.View().HasFleet() {
-		cfg.Sharer.ShareIn(0)
-		return nil
-	}
-	return assign.Balance(ctx, m.cluster, cfg.Self.Group)
+	cfg.Sharer.ShareIn(0)
+	return nil
 }

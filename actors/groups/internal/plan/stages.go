@@ -24,8 +24,8 @@ func FeedsElsewhere(v *state.View, m *wire.Mapping) bool {
 // Target returns the mapping of the source to which a stage forwards a parent's frames on a node tag.
 // It is on another tag if the stage has moved on.
 func Target(v *state.View, stage wire.GroupName, parent wire.SourceID, tag wire.NodeTag) (*wire.Mapping, bool) {
-	if m, mapped := v.StageOf(stage, parent, tag); mapped || !v.HasFleet() {
-		return m, mapped
+	if m, mapped := v.StageOf(stage, parent, tag); mapped {
+		return m, true
 	}
 	return v.StageOf(stage, parent, "")
 }
@@ -62,10 +62,9 @@ func Readers(v *state.View, m *wire.Mapping, cluster wire.ClusterName) (p groups
 	return p, since
 }
 
-// forwardTo returns the value of [groupstore.Subscription.ForwardTo]. Before data format 5, some agents
-// would neither report gaps nor delete them.
+// forwardTo returns the value of [groupstore.Subscription.ForwardTo].
 func forwardTo(v *state.View, name wire.GroupName, parent *wire.Mapping) wire.SourceID {
-	if g, recorded := v.Group(name); !recorded || !g.Forward || !v.HasFleet() {
+	if g, recorded := v.Group(name); !recorded || !g.Forward {
 		return ""
 	}
 	return wire.Stage{Group: name, Origin: parent.Origin()}.Source()

@@ -2,7 +2,6 @@ package cameras
 
 import (
 	"context"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -71,11 +70,6 @@ needs less, and resumes by itself: see recording(SOURCE).job in Python.`,
 
 // openRecording fails before a run begins if an instance or ffmpeg is missing.
 func openRecording(ctx context.Context, s *command.Session, rec *wire.Recording, upright bool) (*recording.Reader, error) {
-	lacksRotation := func(s wire.RecordedSegment) bool { return s.Kind == wire.RecordedVideo && s.Rotate == nil }
-	if upright && slices.ContainsFunc(rec.Segments, lacksRotation) {
-		return nil, wire.Errorf(wire.CodeConflict, "the agent does not say how to turn the recording: upgrade it, or leave out --upright")
-	}
-
 	stores := map[wire.FrameDBID]*objects.Store{}
 	for _, r := range rec.Ranges {
 		if _, err := video.Find(""); err != nil && r.Kind == wire.RecordedVideo {

@@ -3,7 +3,6 @@ package clusters
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -79,14 +78,12 @@ func awaitDrained(ctx context.Context, s *command.Session, node wire.Node, wait 
 			return drainOutput{}, err
 		}
 		sources, err := s.Client.DrainStatus(ctx, node.Name)
-		if err != nil && !errors.Is(err, wire.ErrNotFound) { // an older agent lacks the route, and has no placed sources
+		if err != nil {
 			return drainOutput{}, err
 		}
 
 		drained := drainOutput{Node: node, Voter: memberNamed(&status, node.Name).Voter, Staying: sources.Staying, status: status}
-		if err == nil {
-			drained.checked = checkedClusters(&status, node.Name)
-		}
+		drained.checked = checkedClusters(&status, node.Name)
 
 		unfinished := stillDraining(node.Name, placement.RemainingWork(&status, node.Name), sources.Pending)
 		// After a move, poll once more: a writer's last frame may be on its way to the former cluster.

@@ -134,8 +134,8 @@ func databaseNote(b *wire.Bucket) string {
 		return ""
 	}
 
-	return fmt.Sprintf("the database of %s stays in the data directory of node %s, because bodies_dir is on a network file system, "+
-		"or not all agents are upgraded; it holds the names and the small objects", b.ID, b.Bodies.Node)
+	return fmt.Sprintf("the database of %s stays in the data directory of node %s, because bodies_dir is on a network file system; "+
+		"it holds the names and the small objects", b.ID, b.Bodies.Node)
 }
 
 // noteStore prints what `status` says about the store of a new bucket.

@@ -22,8 +22,6 @@ const (
 	repairWait = time.Hour
 	// resumableFor is how long after its rebuild a repeated repair still restores what is missing.
 	resumableFor = 24 * time.Hour
-	// salvageFormat is the first data format whose rebuild reads the former database.
-	salvageFormat = 8
 	// maxNamedKeys is the number of lost keys up to which the report of a rebuild has them all.
 	maxNamedKeys = 1000
 )
@@ -94,11 +92,6 @@ func isRepairAdvised(ctx context.Context, s *command.Session, p *wire.Persistent
 	if slices.ContainsFunc(all, func(f wire.Finding) bool { return f.Storage == p.ID && findings.AdvisesRepair(&f) }) {
 		return true, nil
 	}
-
-	// An older owner has no finding for a database that does not start.
-	if strings.Contains(p.Status.Reason, findings.RepairCommand(p.ID)) {
-		return true, nil
-	}
 	return false, err
 }
 
@@ -112,23 +105,12 @@ func needsRebuild(ctx context.Context, s *command.Session, p *wire.PersistentIns
 	case err != nil:
 		return false, err
 	case isAdvised:
-		return true, checkSalvage(ctx, s, p.Bodies.Node)
+		return true, nil
 	case p.Status.Phase != wire.PhaseReady:
 		return false, wire.Errorf(wire.CodeConflict, "no damage is known, so nothing was changed; bucket %s is %s",
 			p.ID, command.JoinSet(": ", string(p.Status.Phase), p.Status.Reason))
 	}
 	return false, nil
-}
-
-// checkSalvage fails unless the agent of a node is known to keep the small objects in a rebuild.
-func checkSalvage(ctx context.Context, s *command.Session, node wire.NodeName) error {
-	members, err := s.Client.Agents(ctx)
-	if err != nil || slices.ContainsFunc(members, func(m wire.Member) bool { return m.Name == node && m.DataFormat >= salvageFormat }) {
-		return err
-	}
-
-	return wire.Errorf(wire.CodeConflict, "the agent on node %s is not known to have data format %d, and an older one would keep no object up to 128 KiB. "+
-		"Nothing was changed. Upgrade that agent, and repeat the command on its node", node, salvageFormat)
 }
 
 func repairBucket(ctx context.Context, s *command.Session, name wire.FrameDBID, target string, wait time.Duration) error {
@@ -156,7 +138,7 @@ func repairBucket(ctx context.Context, s *command.Session, name wire.FrameDBID, 
 
 	r := repair{Session: s, out: &out, salvage: report.Salvage}
 	if r.salvage == nil {
-		r.salvage = &wire.BucketSalvage{Finished: time.Now(), Incomplete: "the agent of its node is too old to read the former database"}
+		r.salvage = &wire.BucketSalvage{Finished: time.Now(), Incomplete: "the rebuild has not read the former database"}
 	}
 
 	failure := r.restore(ctx, target)

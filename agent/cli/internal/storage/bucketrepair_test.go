@@ -11,8 +11,8 @@ import (
 	"github.com/framedb/framedb/internal/findings"
 )
 
-// repairAPI serves a bucket with a link, on a node of some data format. Each rebuild ends at once with report.
-func repairAPI(t *testing.T, state wire.StorageStatus, format int, report wire.BucketRebuild) *clitest.API {
+// repairAPI serves a bucket with a link. Each rebuild ends at once with report.
+func repairAPI(t *testing.T, state wire.StorageStatus, report wire.BucketRebuild) *clitest.API {
 	ready := wire.PersistentInstance{ID: "corpus", Status: wire.StorageStatus{Phase: wire.PhaseReady}, Links: []wire.Link{{}}}
 	ready.Bodies = &wire.Bodies{Node: "node1"}
 	now := ready
@@ -21,7 +21,6 @@ func repairAPI(t *testing.T, state wire.StorageStatus, format int, report wire.B
 
 	api := newFakeAPI(t)
 	api.Answer("GET /v1/storage/corpus", now)
-	api.Answer("GET /v1/status", wire.Status{Members: []wire.Member{{Name: "node1", DataFormat: format}, {Name: "node2", DataFormat: 8}}})
 	api.Answer("GET /v1/findings", []wire.Finding{})
 	api.Answer("POST /v1/buckets/corpus/adopt", wire.AdoptedBucket{Bucket: wire.Bucket{PersistentInstance: ready}, LastRebuild: &report})
 	api.Answer("GET /v1/framedbs/corpus/backups", []wire.Backup{{Name: "old"}})
@@ -34,19 +33,21 @@ func TestRepairRebuildsOnlyOnAdvice(t *testing.T) {
 	damaged := wire.StorageStatus{Phase: wire.PhaseDegraded, Reason: "run " + findings.RepairCommand("corpus")}
 
 	for name, c := range map[string]struct {
-		state        wire.StorageStatus
-		format, code int
-		says         string
-		rebuilds     bool
+		state    wire.StorageStatus
+		code     int
+		says     string
+		rebuilds bool
 	}{
-		"advised":            {damaged, 8, 0, "nothing is gone", true},
-		"on an older node":   {damaged, 7, command.ExitConflict, "Upgrade that agent", false},
-		"on an unknown node": {damaged, 0, command.ExitConflict, "Upgrade that agent", false},
-		"with another fault": {wire.StorageStatus{Phase: wire.PhaseDegraded, Reason: "its disk is full"}, 8, command.ExitConflict, "its disk is full", false},
-		"during a rebuild":   {wire.StorageStatus{Phase: wire.PhaseCreating, Adoption: wire.AdoptionRebuilding}, 8, 0, "nothing is gone", true},
-		"after a recent one": {wire.StorageStatus{Phase: wire.PhaseReady}, 8, 0, "resumes the repair of", false},
+		"advised":            {damaged, 0, "nothing is gone", true},
+		"with another fault": {wire.StorageStatus{Phase: wire.PhaseDegraded, Reason: "its disk is full"}, command.ExitConflict, "its disk is full", false},
+		"during a rebuild":   {wire.StorageStatus{Phase: wire.PhaseCreating, Adoption: wire.AdoptionRebuilding}, 0, "nothing is gone", true},
+		"after a recent one": {wire.StorageStatus{Phase: wire.PhaseReady}, 0, "resumes the repair of", false},
 	} {
-		api := repairAPI(t, c.state, c.format, wire.BucketRebuild{Salvage: &wire.BucketSalvage{}})
+		api := repairAPI(t, c.state, wire.BucketRebuild{Salvage: &wire.BucketSalvage{}})
+		if c.state.Reason == damaged.Reason {
+			api.Answer("GET /v1/findings", []wire.Finding{{Storage: "corpus", Command: findings.RepairCommand("corpus")}})
+		}
+
 		got := clitest.Fixture{API: api}.Run(t, "bucket", "repair", "corpus")
 		if got.Code != c.code || !strings.Contains(got.Stdout+got.Stderr, c.says) {
 			t.Errorf("%s: got %+v, want the code %d and %q", name, got, c.code, c.says)
@@ -66,7 +67,7 @@ func TestRepairFailsIfObjectsMayBeMissing(t *testing.T) {
 		"too many losses": {Salvage: &wire.BucketSalvage{Lost: maxNamedKeys + 1}},
 		"a file left out": {Salvage: &wire.BucketSalvage{}, LeftOut: 1},
 	} {
-		api := repairAPI(t, wire.StorageStatus{Phase: wire.PhaseReady}, 8, report)
+		api := repairAPI(t, wire.StorageStatus{Phase: wire.PhaseReady}, report)
 		got := clitest.Fixture{API: api}.Run(t, "bucket", "repair", "corpus", "--target", "s3")
 		if got.Code != command.ExitFailed || !strings.Contains(got.Stderr, "may lack objects") || strings.Contains(got.Stdout, "nothing is gone") {
 			t.Errorf("%s: got %+v, want a failure that says that objects may be missing", name, got)
@@ -76,7 +77,7 @@ func TestRepairFailsIfObjectsMayBeMissing(t *testing.T) {
 
 func TestRepairRestoresTheNewestBackupFromBeforeTheRebuild(t *testing.T) {
 	t.Parallel()
-	api := repairAPI(t, wire.StorageStatus{Phase: wire.PhaseReady}, 8, wire.BucketRebuild{Salvage: &wire.BucketSalvage{Incomplete: "damaged"}})
+	api := repairAPI(t, wire.StorageStatus{Phase: wire.PhaseReady}, wire.BucketRebuild{Salvage: &wire.BucketSalvage{Incomplete: "damaged"}})
 
 	now := time.Now()
 	api.Answer("GET /v1/framedbs/corpus/backups", []wire.Backup{
@@ -95,7 +96,7 @@ func TestRepairRestoresTheNewestBackupFromBeforeTheRebuild(t *testing.T) {
 func TestRebuildAsksOnlyForAHealthyBucket(t *testing.T) {
 	t.Parallel()
 	for phase, wantsQuestion := range map[wire.Phase]bool{wire.PhaseReady: true, wire.PhaseDegraded: false} {
-		api := repairAPI(t, wire.StorageStatus{Phase: phase}, 8, wire.BucketRebuild{Salvage: &wire.BucketSalvage{}})
+		api := repairAPI(t, wire.StorageStatus{Phase: phase}, wire.BucketRebuild{Salvage: &wire.BucketSalvage{}})
 		got := clitest.Fixture{API: api, Terminal: true, Stdin: "n\n"}.Run(t, "bucket", "adopt", "corpus", "--rebuild")
 
 		asks, rebuilds := strings.Contains(got.Stderr, "Rebuild it?"), len(api.CallsWith("POST")) > 0
@@ -109,7 +110,7 @@ func TestRepairFollowsOnlyAFindingOfItsBucket(t *testing.T) {
 	t.Parallel()
 	for id, want := range map[wire.FrameDBID]int{"corpus": command.ExitOK, "corpus-2": command.ExitConflict} {
 		state := wire.StorageStatus{Phase: wire.PhaseDegraded, Reason: "its server has exited"}
-		api := repairAPI(t, state, 8, wire.BucketRebuild{Salvage: &wire.BucketSalvage{}})
+		api := repairAPI(t, state, wire.BucketRebuild{Salvage: &wire.BucketSalvage{}})
 		api.Answer("GET /v1/findings", []wire.Finding{{Storage: id, Notice: true, Command: findings.RepairCommand(id)}})
 
 		if got := (clitest.Fixture{API: api}).Run(t, "bucket", "repair", "corpus"); got.Code != want {

@@ -33,7 +33,7 @@ type streamUpload struct {
 	send     func(ctx context.Context, stream []byte) (objectstream.Receipt, error)
 
 	buffers sync.Pool // of *bytes.Buffer
-	// isRefused is set once the agent has refused a whole stream, as an older one does.
+	// isRefused is set once the agent has refused a whole stream.
 	isRefused atomic.Bool
 
 	mu     sync.Mutex
