@@ -29,8 +29,13 @@ func TestRouteReferenceMatchesOpenAPI(t *testing.T) {
 		for _, path := range slices.Sorted(maps.Keys(doc.Paths.Map())) {
 			item := doc.Paths.Value(path)
 			for _, method := range slices.Sorted(maps.Keys(item.Operations())) {
-				if op := item.GetOperation(method); len(op.Tags) > 0 && op.Tags[0] == tag.Name {
-					listed++
+				op := item.GetOperation(method)
+				if len(op.Tags) == 0 || op.Tags[0] != tag.Name {
+					continue
+				}
+
+				listed++
+				if !strings.HasSuffix(op.Summary, "(only for agents)") {
 					fmt.Fprintf(&page, "| `%s %s` | %s | %s | %s | %s |\n", method, path, roles[method+" "+path],
 						strings.ReplaceAll(op.Summary, "|", `\|`), parameterNames(slices.Concat(item.Parameters, op.Parameters)), bodyFields(op))
 				}
