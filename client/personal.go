@@ -2,8 +2,10 @@ package client
 
 import (
 	"context"
+	"errors"
 	"net"
 	"net/http"
+	"os/exec"
 	"slices"
 	"strings"
 
@@ -52,10 +54,28 @@ func (a *agents) startPersonalLocked(ctx context.Context) error {
 		return nil
 	}
 
-	probing, cancel := context.WithTimeout(ctx, contactTimeout)
-	defer cancel()
-	if a.configured[0].ready(probing) == nil {
+	err := a.probePersonal(ctx)
+	if err != nil && !errors.Is(err, errOlderAgent) {
+		if err := a.home.Start(ctx, ""); err != nil {
+			return err
+		}
+		err = a.probePersonal(ctx)
+	}
+	if !errors.Is(err, errOlderAgent) {
 		return nil
 	}
-	return a.home.Start(ctx, "")
+
+	// The home's copy would start the older version again. The program in PATH replaces that copy if it is newer.
+	program, err := exec.LookPath("framedb")
+	if err != nil {
+		return nil // the call is refused
+	}
+	a.configured[0].http.CloseIdleConnections() // an agent without connections gives way by itself
+	return a.home.Start(ctx, program)
+}
+
+func (a *agents) probePersonal(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, contactTimeout)
+	defer cancel()
+	return a.configured[0].ready(ctx)
 }
