@@ -15,9 +15,6 @@ import (
 // Config is the agent's configuration. docs/configuration.md describes its keys.
 type Config = config.Config
 
-// Flags defines the agent's flags.
-func Flags(f *pflag.FlagSet) { config.Flags(f) }
-
 // Load merges the file, the environment and the flags that were set. It then fills in
 // defaults and validates the result. environ has the format of os.Environ.
 //

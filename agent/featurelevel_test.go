@@ -55,9 +55,3 @@ func TestFeatureLevelIsRecordedAlthoughANodeIsDown(t *testing.T) {
 		t.Errorf("got format %d in the data directory, want %d", got, feature.Format)
 	}
 }
-
-func TestFeatureLevelsAreThoseOfTheStore(t *testing.T) {
-	if feature.Fleet != state.FleetLevel || feature.Cloud != state.CloudLevel {
-		t.Errorf("got the levels %d and %d, want the store's %d and %d", feature.Fleet, feature.Cloud, state.FleetLevel, state.CloudLevel)
-	}
-}

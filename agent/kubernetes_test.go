@@ -12,7 +12,6 @@ import (
 	"testing"
 
 	"github.com/goccy/go-yaml"
-	"github.com/spf13/pflag"
 
 	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/agent/internal/datadir"
@@ -43,8 +42,7 @@ func TestManifestsConfigureAgent(t *testing.T) {
 					env[i] = name + "=" + secret
 				}
 			}
-			flags := pflag.NewFlagSet("agent", pflag.ContinueOnError)
-			Flags(flags)
+			flags := Command().Flags()
 			cfg, err := Load(flags, env)
 			if err != nil {
 				t.Fatal(err)

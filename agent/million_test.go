@@ -18,7 +18,6 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/spf13/pflag"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/raftstore/state"
@@ -64,8 +63,7 @@ func BenchmarkMillionLookups(b *testing.B) {
 // startInProcess starts a dev agent within this process.
 func startInProcess(b *testing.B, dir string) *agent {
 	b.Helper()
-	flags := pflag.NewFlagSet("agent", pflag.ContinueOnError)
-	Flags(flags)
+	flags := Command().Flags()
 	if err := flags.Parse([]string{"--dev", "--data-dir", dir, "--listen", "127.0.0.1:0"}); err != nil {
 		b.Fatal(err)
 	}

@@ -1,9 +1,6 @@
 package deploy
 
 import (
-	"fmt"
-	"net"
-	"strconv"
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
@@ -29,11 +26,8 @@ type Copy struct {
 	Stamp   Stamp
 }
 
-// Boot describes whether a member may start, and in which role.
+// Boot describes the role in which a member starts.
 type Boot struct {
-	// Hold is true if the member must not start yet. Reason explains why.
-	Hold   bool
-	Reason string
 	// ReplicaOf is the master to follow; nil starts a master.
 	ReplicaOf *wire.Endpoint
 }
@@ -68,67 +62,3 @@ func NewestMaster(claims []Claim) (newest Claim, ok bool) {
 	}
 	return newest, ok
 }
-
-// DecideBoot decides how the stopped member self may start. fresh is true if no member of
-// the cluster has ever started, claims come from the running Sentinels, and peers are the
-// other members.
-//
-// A member starts as master only if that cannot wipe another member's data: in a fresh
-// cluster, as the only member, or when Sentinel names it and no other member runs. Empty
-// members do not count, because promoting one would wipe the master's backup. A master
-// that died while others survived comes back empty, so it waits until Sentinel has
-// promoted a member with data and then follows that one. A failed observation never leads
-// to a new master.
-//
-// DecideBoot does not compare backups, so FrameDB's own drivers do not use it.
-func DecideBoot(self Peer, fresh bool, claims []Claim, peers []Peer) Boot {
-	if fresh {
-		return bootFresh(self, peers)
-	}
-	if len(claims) == 0 {
-		if len(peers) == 0 {
-			return Boot{}
-		}
-		return hold("no Sentinel of the cluster could be asked which member is the master")
-	}
-	newest, agreed := NewestMaster(claims)
-	if !agreed {
-		return hold("the Sentinels name different masters in one epoch: waits until they agree")
-	}
-	return bootByClaim(self, newest.Master, peers)
-}
-
-// bootFresh makes member 0 the first master.
-func bootFresh(self Peer, peers []Peer) Boot {
-	if self.Ordinal == 0 {
-		return Boot{}
-	}
-	for _, p := range peers {
-		if p.Ordinal == 0 {
-			return Boot{ReplicaOf: &p.Endpoint}
-		}
-	}
-	return hold("waits for member 0, the first master of a new cluster")
-}
-
-func bootByClaim(self Peer, master wire.Endpoint, peers []Peer) Boot {
-	othersRunning := false
-	for _, p := range peers {
-		if p.Running && p.Endpoint == master {
-			return Boot{ReplicaOf: &master}
-		}
-		othersRunning = othersRunning || p.Running && !p.Empty
-	}
-	switch {
-	case othersRunning:
-		return hold(fmt.Sprintf("waits for Sentinel to promote a member that has the data: the master %s does not run, others do", address(master)))
-	case master == self.Endpoint:
-		return Boot{}
-	default:
-		return hold(fmt.Sprintf("waits for the master %s to start first", address(master)))
-	}
-}
-
-func hold(reason string) Boot { return Boot{Hold: true, Reason: reason} }
-
-func address(e wire.Endpoint) string { return net.JoinHostPort(e.Host, strconv.Itoa(e.Port)) }

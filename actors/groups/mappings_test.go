@@ -93,7 +93,7 @@ func TestUnusedSubscriptionEnds(t *testing.T) {
 	}
 	reconcile()
 	fx.awaitRecord("[cam-2] [c1]")
-	fx.must(clusterpool.Groups(fx.cluster).ForgetSource(t.Context(), "cam-1")) // as if it was unmapped for a while
+	fx.must(clusterpool.Groups(fx.cluster).SetHistory(t.Context(), "cam-1", 0)) // as if it was unmapped for a while
 	fx.put("cam-1", 12)
 	rejoined := fx.join(recorder("cam-1"))
 	defer rejoined.Close(false)

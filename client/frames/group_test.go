@@ -40,11 +40,11 @@ func assign(t testing.TB, c *frames.Cluster, group wire.GroupName, id string) {
 
 func take(t testing.TB, c *frames.Cluster, m groupstore.Consumer, n int) []groupstore.Delivery {
 	t.Helper()
-	got, err := groupstore.On(master(c)).TakeFrames(t.Context(), m, n, 64)
+	got, err := groupstore.On(master(c)).Deliver(t.Context(), m, groupstore.Demand{Frames: n, Most: 64})
 	if err != nil {
-		t.Fatalf("TakeFrames: %v", err)
+		t.Fatalf("Deliver: %v", err)
 	}
-	return got
+	return got.List
 }
 
 func TestFrameIsStoredAndAnnouncedAtomically(t *testing.T) {

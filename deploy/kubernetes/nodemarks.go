@@ -34,7 +34,7 @@ type nodeMarks struct {
 
 // MarkNode labels this agent's node with the buckets whose only copy it has, and keeps autoscalers
 // from removing it while there are any, or while it has other data, such as folders that await adoption. It sends a request
-// only if the node differs, and logs a failure. Only the function that FollowTag or FollowNode calls may call it.
+// only if the node differs, and logs a failure. Only the function that FollowNode calls may call it.
 func (d *Driver) MarkNode(ctx context.Context, buckets []wire.FrameDBID, hasFolders bool) {
 	changes := planMarks(d.marks.seen, buckets, hasFolders || len(buckets) > 0)
 	if len(changes.Labels)+len(changes.Annotations) == 0 {

@@ -42,24 +42,9 @@ type Pod struct {
 	IP   string
 }
 
-// FollowTag calls report with this node's tag, or "" if it has none: at the start, on every
-// change and every few seconds. Calls are sequential, and repeated ones must be cheap.
-// There are no calls while the Node does not exist. FollowTag returns when ctx ends.
-func (d *Driver) FollowTag(ctx context.Context, report func(context.Context, wire.NodeTag) error) error {
-	return d.followTag(ctx, tagInterval, report)
-}
-
-func (d *Driver) followTag(ctx context.Context, interval time.Duration, report func(context.Context, wire.NodeTag) error) error {
-	return d.followNode(ctx, interval, func(ctx context.Context, node NodeState) error {
-		if !node.Exists {
-			return nil
-		}
-		return report(ctx, node.Tag())
-	})
-}
-
-// FollowNode is like FollowTag, but reports the node's whole state, and also that a Node which it
-// has seen is deleted. Only one of them may run.
+// FollowNode calls report with this node's state: at the start, on every change and every few seconds.
+// Calls are sequential, and repeated ones must be cheap. It also reports that a Node which it has seen
+// is deleted. It returns when ctx ends.
 func (d *Driver) FollowNode(ctx context.Context, report func(context.Context, NodeState) error) error {
 	return d.followNode(ctx, tagInterval, report)
 }

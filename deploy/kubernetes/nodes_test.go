@@ -62,7 +62,13 @@ func (fx *fixture) follow(h *tagRecorder, interval time.Duration) {
 	fx.t.Helper()
 	ctx, cancel := context.WithCancel(fx.ctx)
 	done := make(chan error, 1)
-	go func() { done <- fx.followTag(ctx, interval, h.report) }()
+	reportTag := func(ctx context.Context, node NodeState) error {
+		if !node.Exists {
+			return nil
+		}
+		return h.report(ctx, node.Tag())
+	}
+	go func() { done <- fx.followNode(ctx, interval, reportTag) }()
 	fx.t.Cleanup(func() {
 		cancel()
 		if err := <-done; err != nil {
@@ -86,7 +92,7 @@ func TestTagFollowsNodeLabel(t *testing.T) {
 	}
 }
 
-func TestFollowTagRetriesAfterError(t *testing.T) {
+func TestFollowNodeRetriesAfterError(t *testing.T) {
 	fx := newFakeFixture(t)
 	fx.ownNode(map[string]string{tagLabel: "node-1"})
 	h := tagRecorder{fail: errors.New("no leader")}
@@ -105,7 +111,7 @@ func TestFollowTagRetriesAfterError(t *testing.T) {
 	h.last(fx, "node-1")
 }
 
-func TestFollowTagIgnoresMissingNode(t *testing.T) {
+func TestFollowNodeIgnoresMissingNode(t *testing.T) {
 	fx := newFakeFixture(t)
 	var h tagRecorder
 	fx.follow(&h, time.Millisecond)

@@ -19,8 +19,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spf13/pflag"
-
 	"github.com/framedb/framedb/agent"
 	"github.com/framedb/framedb/internal/agentparts"
 	"github.com/framedb/framedb/internal/testkit/agenttest"
@@ -41,8 +39,7 @@ func TestMain(m *testing.M) {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	flags := pflag.NewFlagSet("agent", pflag.ContinueOnError)
-	agent.Flags(flags)
+	flags := agent.Command().Flags()
 	err := flags.Parse(os.Args[1:])
 	var cfg agent.Config
 	if err == nil {

@@ -2,24 +2,10 @@ package feature_test
 
 import (
 	"net/http"
-	"slices"
 	"testing"
 
 	"github.com/framedb/framedb/internal/feature"
 )
-
-// Released agents gossip these levels, so they are given as numbers.
-func TestLevelsKeepTheirNumbers(t *testing.T) {
-	got := []feature.Level{
-		feature.Memory, feature.Subfolders, feature.Address, feature.FailoverUser,
-		feature.Groups, feature.Video, feature.Stages, feature.Fleet, feature.Buckets, feature.Links, feature.SQLite,
-		feature.Cloud, feature.Checkpoints, feature.Tables, feature.Stamps, feature.Copies, feature.Secret,
-	}
-
-	if want := []feature.Level{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17}; !slices.Equal(got, want) {
-		t.Errorf("got %v, want %v", got, want)
-	}
-}
 
 func TestDataFormatFollowsFromTheFeatureLevel(t *testing.T) {
 	for level, want := range map[feature.Level]int{0: 1, 4: 1, 5: 2, 6: 3, 7: 4, 8: 5, 9: 6, 10: 7, 11: 8, 12: 9, 13: 10, 14: 11, 15: 12, 16: 13, 17: 14, 18: 15} {

@@ -205,11 +205,6 @@ func (g *Group) Has(sources string, tag wire.NodeTag) bool {
 	return slices.ContainsFunc(g.Patterns, func(p Pattern) bool { return p.Sources == sources && p.NodeTag == tag })
 }
 
-// Declares reports whether a permanent pattern matches the source.
-func (g *Group) Declares(s wire.SourceID) bool {
-	return g.Permanent && slices.ContainsFunc(g.Patterns, func(p Pattern) bool { return p.Permanent && s.Matches(p.Sources) })
-}
-
 // Record describes the group for the API.
 func (g *Group) Record() wire.GroupRecord {
 	r := wire.GroupRecord{

@@ -128,13 +128,3 @@ func (a *Arena) Used() int64 { return a.used }
 func (a *Arena) Segments() iter.Seq[*Segment] { return maps.Values(a.segments) }
 
 func newID() sharedmem.SegmentID { return sharedmem.SegmentID(rand.Uint64()) }
-
-// ReadFile reads len(dst) bytes at offset from another program's memory file; see [Outbox].
-func ReadFile(fd int, dst []byte, offset int64) error {
-	var o Outbox
-	defer o.Close()
-	if err := o.Open(fd); err != nil {
-		return err
-	}
-	return o.Read(dst, offset)
-}

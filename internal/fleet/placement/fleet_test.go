@@ -33,7 +33,7 @@ func TestDrainLeavesASourceUntilItsRunEnds(t *testing.T) {
 
 	expectMoves := func(update groupstore.RunUpdate, want ...wire.SourceID) {
 		t.Helper()
-		if _, err := clusterpool.Groups(c1).UpdateRun(t.Context(), "c1-0", update); err != nil {
+		if _, _, err := clusterpool.Groups(c1).UpdateRunAfter(t.Context(), "c1-0", update, groupstore.Progress{}); err != nil {
 			t.Fatal(err)
 		}
 

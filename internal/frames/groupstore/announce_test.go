@@ -29,7 +29,7 @@ func TestAdoptKeepsReferencesOfCountWithoutGroups(t *testing.T) {
 	putFrame(t, c, 1, "1", "8x8") // for one reader that decrements directly
 	putFrame(t, c, 2, "2", "8x8") // for that reader and the groups
 
-	found, err := c.Unannounced(t.Context(), func(wire.SourceID) bool { return true })
+	found, _, err := c.Scan(t.Context(), func(wire.SourceID) bool { return true })
 	must(t, err)
 	for _, want := range []int{2, 0} {
 		if n, err := c.Adopt(t.Context(), found, func(wire.SourceID) int { return 2 }); n != want || err != nil {
@@ -38,7 +38,7 @@ func TestAdoptKeepsReferencesOfCountWithoutGroups(t *testing.T) {
 	}
 
 	acknowledge(t, c, m, wantTaken(t, c, m, 1, 2))
-	must(t, c.ForgetSource(t.Context(), source))
+	must(t, c.SetHistory(t.Context(), source, 0))
 	wantCount(t, rdb, 1, "1")
 	wantCount(t, rdb, 2, "1")
 }

@@ -27,12 +27,12 @@ func TestGroupCommandsPerFrameAreBounded(t *testing.T) {
 				n++
 				write(t, cluster, source, n)
 			}
-			got, err := cluster.TakeFrames(t.Context(), m, c.take, 64, done...)
-			if err != nil || len(got) != c.take {
-				t.Fatalf("got %d frames, %v", len(got), err)
+			got, err := cluster.Deliver(t.Context(), m, groupstore.Demand{Frames: c.take, Most: 64, Done: done})
+			if err != nil || len(got.List) != c.take {
+				t.Fatalf("got %d frames, %v", len(got.List), err)
 			}
 			done = nil
-			for _, d := range got {
+			for _, d := range got.List {
 				done = append(done, d.Mark)
 			}
 		}

@@ -128,12 +128,6 @@ func lostRestarts(entries any, lost []Mark, restarted []string) (sources []wire.
 	return sources
 }
 
-// TakeFrames is a short form of [Store.Deliver].
-func (st Store) TakeFrames(ctx context.Context, m Consumer, n, maxHeld int, done ...Mark) ([]Delivery, error) {
-	got, err := st.Deliver(ctx, m, Demand{Frames: n, Most: maxHeld, Done: done})
-	return got.List, err
-}
-
 func parseEntries(reply any) (list []Delivery, unreadable []Mark) {
 	for _, entry := range redismaster.Strings(reply) {
 		if d, err := ParseEntry(entry); err == nil {
@@ -210,19 +204,9 @@ func (st Store) ReturnFrames(ctx context.Context, m Consumer, marks []Mark, ret 
 	return st.number(ctx, fnNack, withMarks(args, marks))
 }
 
-// ReturnOthers calls [Store.ReturnFrames] for the consumer's frames, except those listed
-// in known. Their deliveries count.
-func (st Store) ReturnOthers(ctx context.Context, m Consumer, known []Mark) (int, error) {
-	return st.returnOthers(ctx, m, known, Return{})
-}
-
-// ReturnUnknown is like [Store.ReturnOthers], for frames that never reached the consumer
-// or that it has finished. They return as unused.
+// ReturnUnknown returns the consumer's frames except those in known. It is for frames that never
+// reached the consumer, or that it has finished. They return as unused.
 func (st Store) ReturnUnknown(ctx context.Context, m Consumer, known []Mark) (int, error) {
-	return st.returnOthers(ctx, m, known, Return{Unused: true})
-}
-
-func (st Store) returnOthers(ctx context.Context, m Consumer, known []Mark, ret Return) (int, error) {
 	reply, err := st.master.Read(ctx, "HKEYS", heldKey(m))
 	known = slices.Sorted(slices.Values(known))
 	var others []Mark
@@ -234,7 +218,7 @@ func (st Store) returnOthers(ctx context.Context, m Consumer, known []Mark, ret 
 	if err != nil || len(others) == 0 {
 		return 0, err
 	}
-	return st.ReturnFrames(ctx, m, others, ret)
+	return st.ReturnFrames(ctx, m, others, Return{Unused: true})
 }
 
 func withMarks(args []string, marks []Mark) []string {

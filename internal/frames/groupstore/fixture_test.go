@@ -159,11 +159,11 @@ func announce(t testing.TB, c *cluster, own int, numbers ...int) {
 
 func take(t testing.TB, c *cluster, m groupstore.Consumer, n int) []groupstore.Delivery {
 	t.Helper()
-	got, err := c.TakeFrames(t.Context(), m, n, 64)
+	got, err := c.Deliver(t.Context(), m, groupstore.Demand{Frames: n, Most: 64})
 	if err != nil {
-		t.Fatalf("TakeFrames: %v", err)
+		t.Fatalf("Deliver: %v", err)
 	}
-	return got
+	return got.List
 }
 
 func acknowledge(t testing.TB, c *cluster, m groupstore.Consumer, marks []groupstore.Mark) {
@@ -205,3 +205,6 @@ func mustDecrement(t testing.TB, c *cluster, token string, batch ...wire.Decreme
 func drop(n int, by int64, sizes ...string) wire.Decrement {
 	return wire.Decrement{Key: key(n).Count(), By: by, Sizes: sizes}
 }
+
+// maxStay is higher than the index of any stay.
+const maxStay = 1 << 53

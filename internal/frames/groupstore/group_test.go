@@ -81,7 +81,7 @@ func TestDeadConsumerFramesAreRedelivered(t *testing.T) {
 		}
 		acknowledge(t, c, b, []groupstore.Mark{got[0].Mark})
 	}
-	if _, err := c.TakeFrames(t.Context(), a, 1, 64); !errors.Is(err, wire.ErrNotFound) {
+	if _, err := c.Deliver(t.Context(), a, groupstore.Demand{Frames: 1, Most: 64}); !errors.Is(err, wire.ErrNotFound) {
 		t.Errorf("who left takes frames: %v", err)
 	}
 }
@@ -96,8 +96,8 @@ func TestFrameFailsAfterThreeDeliveries(t *testing.T) {
 		if len(got) != 1 || got[0].Frame.Number != 1 {
 			t.Fatalf("got %+v", got)
 		}
-		if n, err := c.ReturnOthers(t.Context(), m, nil); n != 1 || err != nil {
-			t.Fatalf("ReturnOthers: %d, %v", n, err)
+		if n, err := c.ReturnFrames(t.Context(), m, []groupstore.Mark{got[0].Mark}, groupstore.Return{}); n != 1 || err != nil {
+			t.Fatalf("ReturnFrames: %d, %v", n, err)
 		}
 	}
 	wantTaken(t, c, m, 2)
@@ -191,7 +191,7 @@ func TestForgottenSourceLeavesNothing(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
 	announce(t, c, 0, 1)
-	if err := c.ForgetSource(t.Context(), source); err != nil {
+	if err := c.SetHistory(t.Context(), source, 0); err != nil {
 		t.Fatal(err)
 	}
 	wantKeys(t, rdb, 0, key(1).Count(), key(1).Data("8x8"), "framedb:groups:"+string(source), "framedb:waiting::"+string(source))

@@ -28,8 +28,8 @@ func TestFormerSessionCanOnlyAcknowledge(t *testing.T) {
 	marks := wantTaken(t, c, former, 1, 2)
 	consume(t, c, "g", "A", 10, source)
 
-	_, err := c.TakeFrames(t.Context(), former, 1, 10)
-	wantError(t, "TakeFrames", err, groupstore.ErrSuperseded)
+	_, err := c.Deliver(t.Context(), former, groupstore.Demand{Frames: 1, Most: 10})
+	wantError(t, "Deliver", err, groupstore.ErrSuperseded)
 	_, err = c.ReturnFrames(t.Context(), former, marks, groupstore.Return{})
 	wantError(t, "ReturnFrames", err, groupstore.ErrSuperseded)
 	leave(t, c, former)

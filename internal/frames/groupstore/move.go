@@ -23,9 +23,6 @@ const (
 	fnReported redismaster.Function = "group_reported"
 )
 
-// maxStay is higher than the index of any stay.
-const maxStay = 1 << 53
-
 // MovedChannel returns the pub/sub channel that names each source of the group whose
 // deliveries are held back.
 func (c Consumer) MovedChannel() string { return "framedb:moved:" + string(c.Group) }
@@ -87,7 +84,7 @@ func (st Store) ForgetReport(ctx context.Context, g wire.GroupName, source wire.
 }
 
 // CopyGroups prepares a source's move by creating its groups on another cluster. They
-// collect frames there but deliver none until OpenSource or SourceArrived, so that the
+// collect frames there but deliver none until OpenSource, so that the
 // frames on this cluster come first. Groups that have ended keep their count of missed frames.
 //
 // Errors: those of JoinGroup.
@@ -108,20 +105,8 @@ func (st Store) CopyGroups(ctx context.Context, source wire.SourceID, to Store) 
 	return err
 }
 
-// SourceArrived starts all deliveries of a source that moved to this cluster.
-func (st Store) SourceArrived(ctx context.Context, g wire.GroupName, source wire.SourceID) error {
-	_, err := st.OpenSource(ctx, g, source, maxStay, Report{})
-	return err
-}
-
-// RetireSource removes a source from a group. It does nothing while the source has waiting
-// or pending frames, or something to report.
-func (st Store) RetireSource(ctx context.Context, g wire.GroupName, source wire.SourceID) error {
-	_, _, err := st.Unsubscribe(ctx, g, source, maxStay, false)
-	return err
-}
-
-// Unsubscribe is like [Store.RetireSource], but spares a source that has a stay or a plan after index.
+// Unsubscribe removes a source from a group. It does nothing while the source has waiting or pending
+// frames, or something to report, or if it has a stay or a plan after index.
 // With handOver, it also removes a source that has something to report, and the caller must
 // pass r on to the source's next subscription.
 func (st Store) Unsubscribe(ctx context.Context, g wire.GroupName, source wire.SourceID, index uint64, handOver bool) (r Report, retired bool, err error) {

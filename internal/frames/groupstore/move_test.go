@@ -59,7 +59,9 @@ func TestCopiedGroupIsHeldBackUntilItsSourceHasArrived(t *testing.T) {
 	m := consume(t, next, "g", "A", 2, source)
 	wantTaken(t, next, m)
 
-	must(t, next.SourceArrived(t.Context(), "g", source))
+	if _, err := next.OpenSource(t.Context(), "g", source, maxStay, groupstore.Report{}); err != nil {
+		t.Fatal(err)
+	}
 	wantTaken(t, next, m, 2, 3)
 }
 

@@ -110,7 +110,7 @@ func TestPoolHandsOnInOrderHoweverFramesEnd(t *testing.T) {
 			case 0:
 				acknowledge(t, p.cluster, m, []groupstore.Mark{p.marks[n]})
 			case 1:
-				_, err := p.TakeFrames(t.Context(), m, 1, 64, p.marks[n])
+				_, err := p.Deliver(t.Context(), m, groupstore.Demand{Frames: 1, Most: 64, Done: []groupstore.Mark{p.marks[n]}})
 				must(t, err)
 			default:
 				p.forward(m, n)
@@ -428,7 +428,9 @@ func TestPoolKeepsTheOrderOfAHistoryThatItReadsAgain(t *testing.T) {
 	turns := "framedb:turns:stage:" + string(source)
 	left, err := p.rdb.Dump(t.Context(), turns).Result()
 	must(t, err)
-	must(t, p.RetireSource(t.Context(), "stage", source))
+	if _, _, err := p.Unsubscribe(t.Context(), "stage", source, maxStay, false); err != nil {
+		t.Fatal(err)
+	}
 	wantNoKeys(t, p.rdb, turns)
 	must(t, p.rdb.Restore(t.Context(), turns, 0, left).Err()) // as library 11 leaves it
 

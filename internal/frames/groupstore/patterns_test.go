@@ -33,11 +33,11 @@ func TestPatternsMatchAlikeInRedis(t *testing.T) {
 		info, _ := json.Marshal(map[string][]string{"sources": {pattern}})
 		_, err := store.JoinGroup(t.Context(), groupstore.Join{Consumer: c, KeepLast: 1, Spread: true, For: time.Hour, Last: 1, Info: info, Sources: sources})
 		must(t, err)
-		list, err := store.TakeFrames(t.Context(), c, len(sources), len(sources))
+		delivered, err := store.Deliver(t.Context(), c, groupstore.Demand{Frames: len(sources), Most: len(sources)})
 		must(t, err)
 		for _, s := range sources {
 			want, _ := path.Match(pattern, string(s))
-			if got := slices.ContainsFunc(list, func(d groupstore.Delivery) bool { return d.Frame.Source() == s }); got != want {
+			if got := slices.ContainsFunc(delivered.List, func(d groupstore.Delivery) bool { return d.Frame.Source() == s }); got != want {
 				t.Errorf("%q matches %s: got %v, want %v", pattern, s, got, want)
 			}
 		}

@@ -66,7 +66,7 @@ type SourcePlan struct {
 	// recorded groups, and then marks the source as ready for ingestion; see frames.Lane.
 	History       int            `json:"history,omitempty"`
 	Subscriptions []Subscription `json:"subscriptions,omitempty"`
-	// Closed names the groups that have changed to another copy; see [Store.CloseSource].
+	// Closed names the groups that have changed to another copy; see [Store.CloseSourceAsOf].
 	Closed []wire.GroupName `json:"closed,omitempty"`
 }
 
@@ -218,13 +218,8 @@ func (st Store) NeglectSources(ctx context.Context, g wire.GroupName, generation
 	return ended, nil
 }
 
-// CloseSource stops a subscription from collecting frames, until it is subscribed again.
-// The frames that it has are still delivered.
-func (st Store) CloseSource(ctx context.Context, g wire.GroupName, source wire.SourceID) error {
-	return st.CloseSourceAsOf(ctx, g, source, maxStay)
-}
-
-// CloseSourceAsOf is like [Store.CloseSource], but spares a subscription that a plan has after index.
+// CloseSourceAsOf stops a subscription from collecting frames, until it is subscribed again. The frames
+// that it has are still delivered. It spares a subscription that a plan has after index.
 func (st Store) CloseSourceAsOf(ctx context.Context, g wire.GroupName, source wire.SourceID, index uint64) error {
 	_, err := st.number(ctx, fnClose, []string{string(g), string(source), strconv.FormatUint(index, 10)})
 	return err

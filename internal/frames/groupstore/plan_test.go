@@ -31,7 +31,7 @@ func TestPlanStartsSubscriptionWithHistoryOnce(t *testing.T) {
 	wantCounters(t, c, "g", counters{Dropped: 1, Waiting: 2})
 
 	// The group has references of its own.
-	must(t, c.ForgetSource(t.Context(), source))
+	must(t, c.SetHistory(t.Context(), source, 0))
 	m := consume(t, c, "g", "A", 10, source)
 	acknowledge(t, c, m, wantTaken(t, c, m, 2, 3))
 	wantStored(t, rdb, source)

@@ -35,7 +35,7 @@ const (
 	fnRunBacklog redismaster.Function = "group_run_backlog"
 )
 
-// RunUpdate holds the arguments of [Store.UpdateRun]. It may be applied repeatedly.
+// RunUpdate holds the arguments of [Store.UpdateRunAfter]. It may be applied repeatedly.
 type RunUpdate struct {
 	ID string `json:"id"`
 	// Agent passes the update on. If it is set, the writer's silence counts once that agent has called
@@ -116,14 +116,6 @@ type RunGroup struct {
 	Unacknowledged int64 `json:"unacknowledged"`
 	// Interrupted means that the job's last run has awaited the group, and has failed. It is set like Permanent.
 	Interrupted bool `json:"interrupted"`
-}
-
-// UpdateRun creates or updates the run of a source, and counts as its writer's heartbeat.
-//
-// Errors: ErrConflict (the source has another run).
-func (st Store) UpdateRun(ctx context.Context, source wire.SourceID, u RunUpdate) (RunReport, error) {
-	report, _, err := st.UpdateRunAfter(ctx, source, u, Progress{})
-	return report, err
 }
 
 // HasRun reports whether a source has a run that is not over.

@@ -32,7 +32,7 @@ func TestJobHidesItsInterruptedRunFromNewConsumers(t *testing.T) {
 				ageHeartbeat(t, rdb, time.Hour)
 				must(t, c.TendRuns(t.Context(), true))
 			case "replaced":
-				_, err := c.UpdateRun(t.Context(), source, ofJob("r2"))
+				_, _, err := c.UpdateRunAfter(t.Context(), source, ofJob("r2"), groupstore.Progress{})
 				must(t, err)
 			}
 
@@ -59,11 +59,11 @@ func TestJobReplacesOnlyItsOwnRun(t *testing.T) {
 	beginRun(t, c, ofJob("r1"))
 	ageHeartbeat(t, rdb, -time.Hour)
 
-	_, err := c.UpdateRun(t.Context(), source, groupstore.RunUpdate{ID: "r2", Job: "other"})
+	_, _, err := c.UpdateRunAfter(t.Context(), source, groupstore.RunUpdate{ID: "r2", Job: "other"}, groupstore.Progress{})
 	wantError(t, "a run of another job", err, wire.ErrConflict)
 
 	// No agent listens for the consumer, so the new run takes it for dead.
-	got, err := c.UpdateRun(t.Context(), source, ofJob("r2"))
+	got, _, err := c.UpdateRunAfter(t.Context(), source, ofJob("r2"), groupstore.Progress{})
 	if want := (groupstore.RunGroup{Interrupted: true}); err != nil || got.Groups["g"] != want {
 		t.Errorf("got %+v, %v, want the group as %+v", got, err, want)
 	}

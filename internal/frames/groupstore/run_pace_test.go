@@ -171,7 +171,7 @@ func TestRunWaitsWithoutReadingItsWindow(t *testing.T) {
 		write(t, p.cluster, source, 1000+n)
 	}
 	r.update.Frames = 3 * third
-	_, err := p.TakeFrames(t.Context(), p.fast, third, third)
+	_, err := p.Deliver(t.Context(), p.fast, groupstore.Demand{Frames: third, Most: third})
 	must(t, err)
 
 	var known groupstore.Progress

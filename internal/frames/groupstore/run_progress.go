@@ -34,7 +34,8 @@ type Progress struct {
 	unfinished map[string]bool
 }
 
-// UpdateRunAfter is like [Store.UpdateRun], given the result of an earlier call. The caller must not
+// UpdateRunAfter creates or updates the run of a source, and counts as its writer's heartbeat. It returns
+// an ErrConflict if the source has another run. It takes the result of an earlier call, or a zero Progress. The caller must not
 // modify RunReport.Unfinished.
 func (st Store) UpdateRunAfter(ctx context.Context, source wire.SourceID, u RunUpdate, known Progress) (RunReport, Progress, error) {
 	text, _ := json.Marshal(u) // cannot fail

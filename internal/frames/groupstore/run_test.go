@@ -41,7 +41,7 @@ func awaiting(id string, group wire.GroupName) groupstore.RunUpdate {
 
 func (r *run) heartbeat() groupstore.RunReport {
 	r.t.Helper()
-	report, err := r.c.UpdateRun(r.t.Context(), source, r.update)
+	report, _, err := r.c.UpdateRunAfter(r.t.Context(), source, r.update, groupstore.Progress{})
 	must(r.t, err)
 	return report
 }
@@ -89,7 +89,7 @@ func TestRunListsTheGroupsBeforeItBegins(t *testing.T) {
 	must(t, c.Subscribe(t.Context(), planOf(5, groupstore.GroupPlan{KeepLast: 10, Permanent: true}, groupstore.Subscription{})))
 	consume(t, c, "live", "A", 1, source)
 
-	got, err := c.UpdateRun(t.Context(), source, groupstore.RunUpdate{ID: "r1"})
+	got, _, err := c.UpdateRunAfter(t.Context(), source, groupstore.RunUpdate{ID: "r1"}, groupstore.Progress{})
 	must(t, err)
 	want := map[wire.GroupName]groupstore.RunGroup{"g": {Permanent: true}, "live": {Consumed: true}}
 	if got.Begun || !maps.Equal(got.Groups, want) {
@@ -173,8 +173,8 @@ func TestRunFailsWithItsReason(t *testing.T) {
 	for reason, cause := range map[string]func(*run){
 		"the disk is full":   func(r *run) { r.abort("the disk is full") },
 		"Redis has lost 2 ":  func(r *run) { r.update.Frames = 2 },
-		"Redis has lost the": func(r *run) { must(r.t, r.c.ForgetSource(r.t.Context(), source)) },
-		"no longer reads":    func(r *run) { must(r.t, r.c.CloseSource(r.t.Context(), "g", source)) },
+		"Redis has lost the": func(r *run) { must(r.t, r.c.SetHistory(r.t.Context(), source, 0)) },
+		"no longer reads":    func(r *run) { must(r.t, r.c.CloseSourceAsOf(r.t.Context(), "g", source, maxStay)) },
 		"another program writes": func(r *run) {
 			for n := range 257 {
 				write(r.t, r.c, source, n)
@@ -226,7 +226,7 @@ func TestRunExcludesAnotherUntilItsWriterIsSilent(t *testing.T) {
 	beginRun(t, c, groupstore.RunUpdate{ID: "r1", Agent: "n1"})
 
 	ageHeartbeat(t, rdb, -time.Hour) // so that a slow machine does not look like silence
-	_, err := c.UpdateRun(t.Context(), source, groupstore.RunUpdate{ID: "r2"})
+	_, _, err := c.UpdateRunAfter(t.Context(), source, groupstore.RunUpdate{ID: "r2"}, groupstore.Progress{})
 	wantError(t, "a second run", err, wire.ErrConflict)
 
 	ageHeartbeat(t, rdb, time.Hour+10*time.Second)
@@ -241,7 +241,7 @@ func TestRunsShareHalfOfTheFreeMemory(t *testing.T) {
 
 	var shares []int64
 	for _, s := range []wire.SourceID{"a", "b", "c"} {
-		got, err := c.UpdateRun(t.Context(), s, groupstore.RunUpdate{ID: "r1", Begin: true})
+		got, _, err := c.UpdateRunAfter(t.Context(), s, groupstore.RunUpdate{ID: "r1", Begin: true}, groupstore.Progress{})
 		must(t, err)
 		shares = append(shares, got.Share)
 	}

@@ -16,15 +16,9 @@ import (
 // expiry time of the count key, and smaller values are real expiry times; see group.lua.
 const minMark = 1e15
 
-// Unannounced returns the frames that were never announced, in write order. It includes a
-// source only if match(source) is true. It scans all keys in small steps, which costs the
-// master about a second per million keys. A frame that has only a count so far has no Sizes.
-func (st Store) Unannounced(ctx context.Context, match func(wire.SourceID) bool) ([]Announcement, error) {
-	found, _, err := st.Scan(ctx, match)
-	return found, err
-}
-
-// Scan is like [Store.Unannounced]. It also returns the sizes of the frames that have no count so far.
+// Scan returns the frames that were never announced, in write order, and the sizes of the frames that
+// have no count so far. It includes a source only if match(source) is true. It scans all keys in small
+// steps, which costs the master about a second per million keys.
 func (st Store) Scan(ctx context.Context, match func(wire.SourceID) bool) (found []Announcement, uncounted map[wire.FrameKey][]string, err error) {
 	s := search{match: match}
 	err = st.master.Do(ctx, true, func(cn *redismaster.Conn) error {

@@ -76,12 +76,8 @@ func (st Store) SetHistory(ctx context.Context, source wire.SourceID, frames int
 	return err
 }
 
-// ForgetSource releases the history of a source that no longer has groups on this cluster.
-func (st Store) ForgetSource(ctx context.Context, source wire.SourceID) error {
-	return st.SetHistory(ctx, source, 0)
-}
-
-// ForgetSourceAsOf is like [Store.ForgetSource], but spares a source that a plan has mapped here after index.
+// ForgetSourceAsOf releases the history of a source that no longer has groups on this cluster.
+// It spares a source that a plan has mapped here after index.
 func (st Store) ForgetSourceAsOf(ctx context.Context, source wire.SourceID, index uint64) error {
 	_, err := st.number(ctx, fnHistory, []string{string(source), "0", strconv.FormatUint(index, 10)})
 	return err

@@ -63,7 +63,6 @@ type Certs struct {
 type material struct {
 	client  *tls.Config // for connecting to agents
 	server  *tls.Config // accepts any client; nil without Files.Cert
-	agents  *tls.Config // accepts only agents; nil without Files.Cert
 	expires time.Time
 
 	authority []byte // PEM
@@ -169,10 +168,6 @@ func (f Files) read(now time.Time) (*material, error) {
 	own := []tls.Certificate{cert}
 	m.client.Certificates, m.expires = own, cert.Leaf.NotAfter
 	m.server = &tls.Config{Certificates: own, MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"}}
-	m.agents = &tls.Config{
-		Certificates: own, MinVersion: tls.VersionTLS12, ClientCAs: roots, ClientAuth: tls.RequireAndVerifyClientCert,
-		VerifyConnection: func(s tls.ConnectionState) error { return s.PeerCertificates[0].VerifyHostname(Name) },
-	}
 	return m, nil
 }
 

@@ -138,13 +138,11 @@ func TestListenerAuthenticatesClients(t *testing.T) {
 		answered       bool
 		wantPlainReply string
 	}{
-		{"an agent by agents", certs.Network{Certs: agent}, certs.Network{Certs: agent, OnlyAgents: true}, true, ""},
-		{"a client by all", certs.Network{Certs: client}, certs.Network{Certs: agent}, true, ""},
-		{"a client by agents", certs.Network{Certs: client}, certs.Network{Certs: agent, OnlyAgents: true}, false, ""},
-		{"an agent of another authority", certs.Network{Certs: foreign}, certs.Network{Certs: agent, OnlyAgents: true}, false, ""},
+		{"an agent", certs.Network{Certs: agent}, certs.Network{Certs: agent}, true, ""},
+		{"a client", certs.Network{Certs: client}, certs.Network{Certs: agent}, true, ""},
 		{"one of another authority that would do without", certs.Network{Certs: foreign, Optional: true}, certs.Network{Certs: agent, Optional: true}, false, ""},
 		{"one without TLS", certs.Network{}, certs.Network{Certs: agent, Refusal: "no"}, false, "no"},
-		{"one without TLS yet", certs.Network{}, certs.Network{Certs: agent, Optional: true, OnlyAgents: true}, true, ""},
+		{"one without TLS yet", certs.Network{}, certs.Network{Certs: agent, Optional: true}, true, ""},
 		{"by one without TLS yet", certs.Network{Certs: agent, Optional: true}, certs.Network{}, true, ""},
 		{"by one without TLS", certs.Network{Certs: agent}, certs.Network{}, false, ""},
 		{"all without", certs.Network{}, certs.Network{}, true, ""},

@@ -19,8 +19,6 @@ type Network struct {
 	// Optional accepts plaintext clients and falls back to plaintext for peers without TLS.
 	// Use it only during a migration, because it is open to downgrade attacks.
 	Optional bool
-	// OnlyAgents requires TLS clients to present an agent certificate.
-	OnlyAgents bool
 	// Refusal is sent to plaintext clients before they are disconnected.
 	Refusal string
 }
@@ -107,14 +105,6 @@ type accepted struct {
 	err   error    // set by once
 }
 
-func (n *Network) config() *tls.Config {
-	if now := n.Certs.current(); n.OnlyAgents {
-		return now.agents
-	} else {
-		return now.server
-	}
-}
-
 // handshake is the first byte of TLS.
 const handshake = 22
 
@@ -126,7 +116,7 @@ func (a *accepted) begin() {
 	raw := &peekedConn{a.Conn, first[:]}
 	switch {
 	case first[0] == handshake:
-		a.inner = tls.Server(raw, a.network.config())
+		a.inner = tls.Server(raw, a.network.Certs.current().server)
 	case a.network.Optional:
 		a.inner = raw
 	default:

@@ -73,7 +73,7 @@ func (s *scenario) mapTo(src *source, name wire.ClusterName) {
 func (s *scenario) forget(src *source, name wire.ClusterName) {
 	s.t.Helper()
 	if src.used[name] {
-		s.must(clusterpool.Groups(s.clusters[name]).ForgetSource(s.t.Context(), src.id))
+		s.must(clusterpool.Groups(s.clusters[name]).SetHistory(s.t.Context(), src.id, 0))
 	}
 }
 

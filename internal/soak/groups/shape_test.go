@@ -67,7 +67,7 @@ func (s *scenario) moveChainToOtherTag() bool {
 func (s *scenario) forgetChain(name wire.ClusterName) {
 	s.t.Helper()
 	for _, id := range s.chain.sources {
-		s.must(clusterpool.Groups(s.clusters[name]).ForgetSource(s.t.Context(), id))
+		s.must(clusterpool.Groups(s.clusters[name]).SetHistory(s.t.Context(), id, 0))
 	}
 }
 

@@ -168,16 +168,3 @@ func isOwnKey(key string) bool {
 }
 
 func isRunName(name string) bool { return new(runID).UnmarshalText([]byte(name)) == nil }
-
-func (d directory) folders(ctx context.Context, prefix string) (names []string, err error) {
-	err = d.with(ctx, func(root *os.Root) error {
-		entries, err := fs.ReadDir(root.FS(), path.Clean(prefix))
-		for _, entry := range entries {
-			if entry.IsDir() {
-				names = append(names, entry.Name())
-			}
-		}
-		return err
-	})
-	return names, err
-}

@@ -63,9 +63,6 @@ func TestDirectoryRoundTripsAndSharesPieces(t *testing.T) {
 	}
 	_, err := repo.Backup(t.Context(), source, store, backup.Options{Name: "first"})
 	wantCode(t, "a name that is taken", err, wire.CodeAlreadyExists, "name")
-	if ids, err := repo.FrameDBs(t.Context()); err != nil || !slices.Equal(ids, []wire.FrameDBID{source}) {
-		t.Errorf("got the instances %q and %v, want only %s", ids, err, source)
-	}
 
 	to, _ := newRedis(t)
 	verify(t, repo, "second")

@@ -64,7 +64,6 @@ func TestInvalidTargetsAreReported(t *testing.T) {
 			"list":   func() error { _, err := repo.List(t.Context(), source); return err },
 			"delete": func() error { return repo.Delete(t.Context(), source, "one") },
 			"sweep":  func() error { _, err := repo.Sweep(t.Context(), source); return err },
-			"ids":    func() error { _, err := repo.FrameDBs(t.Context()); return err },
 			"restore": func() error {
 				_, err := repo.Restore(t.Context(), source, "one", store, backup.RestoreOptions{})
 				return err

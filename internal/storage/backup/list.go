@@ -119,18 +119,13 @@ func (r *Repository) Delete(ctx context.Context, id wire.FrameDBID, name Name) e
 	return nil
 }
 
-// Retain deletes the old backups of a job and returns their names. keep is the number of
+// retain deletes the old backups of a job and returns their names. keep is the number of
 // recent backups to retain. Backups that are empty or that skipped damaged objects are
-// counted separately against the same limit, so they never displace a full backup. Retain
-// ignores manual backups, unreadable backups, backups of other jobs, and those that record an
+// counted separately against the same limit, so they never displace a full backup. retain
+// ignores manual backups, unreadable backups, and backups of other jobs or of another
 // identity. It goes on behind a backup that S3 refuses to delete.
 //
 // Errors: ErrInvalidArgument with Field "keep" or "job".
-func (r *Repository) Retain(ctx context.Context, id wire.FrameDBID, job JobName, keep int) ([]Name, error) {
-	return r.retain(ctx, id, "", job, keep)
-}
-
-// retain considers only the backups with this identity. The others may be all that is left of another bucket.
 func (r *Repository) retain(ctx context.Context, id wire.FrameDBID, identity string, job JobName, keep int) ([]Name, error) {
 	if keep < 1 {
 		return nil, invalid("keep", "give at least 1")
@@ -162,7 +157,7 @@ func (r *Repository) retain(ctx context.Context, id wire.FrameDBID, identity str
 	return deleted, first
 }
 
-// surplus decides what Retain deletes.
+// surplus decides what retain deletes.
 func surplus(all []Summary, job JobName, keep int) []Summary {
 	ofThisJob := ofJob(all, job)
 	partial := slices.DeleteFunc(slices.Clone(ofThisJob), Summary.isComplete)

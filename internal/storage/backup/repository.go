@@ -116,18 +116,3 @@ func (l location) now(ctx context.Context) (time.Time, error) {
 	_, now, err := l.medium.getStored(ctx, key, nil, 0)
 	return now, err
 }
-
-// FrameDBs lists the instances that have data in the repository.
-func (r *Repository) FrameDBs(ctx context.Context) ([]wire.FrameDBID, error) {
-	names, err := r.medium.folders(ctx, r.root)
-	if err != nil {
-		return nil, err
-	}
-	var ids []wire.FrameDBID
-	for _, n := range names {
-		if id := wire.FrameDBID(n); id.Validate() == nil {
-			ids = append(ids, id)
-		}
-	}
-	return ids, nil
-}

@@ -89,10 +89,6 @@ func TestBackupRoundTripsBetweenBackends(t *testing.T) {
 			t.Errorf("%s: %+v, %v", c.desc, v, err)
 		}
 	}
-	ids, err := repo.FrameDBs(t.Context())
-	if err != nil || len(ids) != 4 || ids[0] != "roundtrip-0" {
-		t.Errorf("FrameDBs: %v, %v", ids, err)
-	}
 }
 
 // A backup of Redis includes the strings that other programs wrote, but no other types.

@@ -21,7 +21,7 @@ type Job struct {
 	Store    *objects.Store
 	// Repository is the destination.
 	Repository *Repository
-	// Keep is how many backups of the job stay; 0 keeps all. See Retain.
+	// Keep is how many backups of the job stay; 0 keeps all.
 	Keep int
 
 	Selection   Selection
@@ -48,7 +48,7 @@ func (j Job) validate() error {
 // retention and sweeps. It is idempotent and may run on two agents at once;
 // Report.Repeated is true if the backup already existed. After an error, call it again.
 //
-// Errors: those of Backup (except ErrAlreadyExists), Retain and Sweep. If Report.Name is
+// Errors: those of Backup (except ErrAlreadyExists) and Sweep. If Report.Name is
 // set, the backup itself succeeded.
 func Run(ctx context.Context, j Job) (Report, error) {
 	if err := j.validate(); err != nil {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"io"
 	"iter"
-	"path"
 	"strings"
 	"time"
 
@@ -173,20 +172,6 @@ func (b *bucket) list(ctx context.Context, prefix string) iter.Seq2[stored, erro
 			}
 		}
 	}
-}
-
-// folders returns the names of the folders directly under prefix.
-func (b *bucket) folders(ctx context.Context, prefix string) ([]string, error) {
-	var names []string
-	for o := range b.Core.Client.ListObjectsIter(ctx, b.Bucket, minio.ListObjectsOptions{Prefix: prefix}) {
-		if o.Err != nil {
-			return nil, b.Fail(ctx, prefix, o.Err)
-		}
-		if o.Key != prefix && o.Key[len(o.Key)-1] == '/' {
-			names = append(names, path.Base(o.Key))
-		}
-	}
-	return names, nil
 }
 
 // retryableCodes holds the codes that call for a retry, which the S3 client does not make. The

@@ -23,7 +23,6 @@ type medium interface {
 	getStored(ctx context.Context, key string, buf []byte, limit int64) (data []byte, modified time.Time, err error)
 	awaitStored(ctx context.Context, key string)
 	list(ctx context.Context, prefix string) iter.Seq2[stored, error]
-	folders(ctx context.Context, prefix string) ([]string, error)
 	// Delete succeeds for a missing key.
 	Delete(ctx context.Context, key string) error
 	Close()

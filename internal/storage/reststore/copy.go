@@ -14,15 +14,10 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// CopyFrom asks the agent to copy an object from instance id to this one.
+// CopyWithProgress asks the agent to copy an object from instance id to this one. During a long copy it calls
+// progress with the number of bytes that the agent has copied since the previous call. progress may be nil.
 //
 // Errors: those of objects.Copy.
-func (b *Backend) CopyFrom(ctx context.Context, to objects.Key, id wire.FrameDBID, from objects.Key, cond objects.Condition) (info objects.Info, err error) {
-	return b.CopyWithProgress(ctx, to, id, from, cond, nil)
-}
-
-// CopyWithProgress is like CopyFrom. During a long copy it calls progress with the number of bytes that the
-// agent has copied since the previous call. progress may be nil.
 func (b *Backend) CopyWithProgress(
 	ctx context.Context, to objects.Key, id wire.FrameDBID, from objects.Key, cond objects.Condition, progress func(n int64),
 ) (objects.Info, error) {

@@ -69,12 +69,13 @@ const (
 // a limit on a session's silence, and timeouts where the DSN has none.
 //
 // Errors: ErrInvalidArgument. The message omits the DSN, which contains a password.
-func Connector(dsn string) (driver.Connector, error) { return parseConnector(dsn, ownSettings) }
-
-// TextConnector is like Connector, for sessions that may also run a program's own SQL. Their
-// parameters stay text, which makes large puts into MariaDB slower, and they may stay silent for as
-// long as the server allows.
-func TextConnector(dsn string) (driver.Connector, error) { return parseConnector(dsn, "") }
+func Connector(dsn string) (driver.Connector, error) {
+	cfg, err := mysql.ParseDSN(dsn)
+	if err != nil {
+		return nil, errNoDSN
+	}
+	return connectorOf(cfg, ownSettings)
+}
 
 // ownSettings are those of sessions that run only this package's SQL.
 const ownSettings = endsWhenSilent + sendsBytes
@@ -87,14 +88,6 @@ const endsWhenSilent = ", wait_timeout = " + silenceLimit
 // decode each byte of an object as UTF-8. A key still compares by its column's collation.
 // MySQL and TiDB ignore the comment.
 const sendsBytes = " /*M! , character_set_client = binary */"
-
-func parseConnector(dsn, moreSettings string) (driver.Connector, error) {
-	cfg, err := mysql.ParseDSN(dsn)
-	if err != nil {
-		return nil, errNoDSN
-	}
-	return connectorOf(cfg, moreSettings)
-}
 
 var errNoDSN = wire.Errorf(wire.CodeInvalidArgument, "the DSN is not user:password@tcp(host:port)/database")
 

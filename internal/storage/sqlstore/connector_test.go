@@ -2,7 +2,6 @@ package sqlstore_test
 
 import (
 	"database/sql"
-	"database/sql/driver"
 	"strings"
 	"testing"
 
@@ -14,21 +13,18 @@ func TestConnectorSendsBytesOnlyToMariaDB(t *testing.T) {
 	t.Parallel()
 	dsn := mysqltest.Start(t).Database()
 
-	for want, connect := range map[string]func(string) (driver.Connector, error){
-		"binary":  sqlstore.Connector,
-		"utf8mb4": sqlstore.TextConnector,
-	} {
-		connector, err := connect(dsn)
-		wantSuccess(t, err)
-		db := sql.OpenDB(connector)
+	connector, err := sqlstore.Connector(dsn)
+	wantSuccess(t, err)
+	db := sql.OpenDB(connector)
 
-		var server, got string
-		wantSuccess(t, db.QueryRow("SELECT VERSION(), @@character_set_client").Scan(&server, &got), db.Close())
-		if !strings.Contains(server, "MariaDB") {
-			want = "utf8mb4"
-		}
-		if got != want {
-			t.Errorf("%s: got the character set %s, want %s", server, got, want)
-		}
+	var server, got string
+	wantSuccess(t, db.QueryRow("SELECT VERSION(), @@character_set_client").Scan(&server, &got), db.Close())
+
+	want := "utf8mb4"
+	if strings.Contains(server, "MariaDB") {
+		want = "binary"
+	}
+	if got != want {
+		t.Errorf("%s: got the character set %s, want %s", server, got, want)
 	}
 }

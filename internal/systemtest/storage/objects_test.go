@@ -84,7 +84,7 @@ func restStores(p *agenttest.Agent) objecttest.Pair {
 		})
 	}
 	pair.Copy = func(ctx context.Context, to int, key objects.Key, from int, source objects.Key) error {
-		_, err := backends[to].CopyFrom(ctx, key, ids[from], source, objects.Condition{})
+		_, err := backends[to].CopyWithProgress(ctx, key, ids[from], source, objects.Condition{}, nil)
 		return err
 	}
 	return pair

@@ -74,11 +74,11 @@ func TestMetricsHaveNoAgeForAnEndedRun(t *testing.T) {
 			}
 		}
 	}
-	_, err := fx.groups.UpdateRun(t.Context(), "cam-1", groupstore.RunUpdate{ID: "r", Begin: true})
+	_, _, err := fx.groups.UpdateRunAfter(t.Context(), "cam-1", groupstore.RunUpdate{ID: "r", Begin: true}, groupstore.Progress{})
 	fx.must(err)
 	fx.put("cam-1", 1)
 	wantSeries(2)
-	_, err = fx.groups.UpdateRun(t.Context(), "cam-1", groupstore.RunUpdate{ID: "r", Frames: 1, Close: true})
+	_, _, err = fx.groups.UpdateRunAfter(t.Context(), "cam-1", groupstore.RunUpdate{ID: "r", Frames: 1, Close: true}, groupstore.Progress{})
 	fx.must(err)
 	wantSeries(0)
 	polltest.Until(t, "a frame after the run", func() error { // times count in milliseconds
