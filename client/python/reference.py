@@ -20,7 +20,7 @@ PAGE = HERE.parents[1] / "docs" / "reference" / "python-api.md"
 HEAD = """# Python API reference
 
 This page is generated from the docstrings of the package `framedb`; `make docs` updates it.
-[Objects](../store/python.md), [jobs](../jobs/quickstart.md) and [frames](../cameras/python.md) have examples."""
+[Objects](../store/python.md), [jobs](../jobs/quickstart.md) and [frames](../cameras/consumers.md) have examples."""
 
 
 class Elided:

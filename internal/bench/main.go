@@ -1,4 +1,4 @@
-// Command bench measures the figures of docs/reference/benchmarks.md and prints them in a table.
+// Command bench measures the figures of the benchmarks in docs/reference, and prints them in a table.
 //
 // A comparison runs FrameDB and a peer, such as go-redis, against the same server, with
 // the same keys and transport. After a warm-up, each side gets one time slot in every

@@ -23,7 +23,7 @@ def test_package_installs_by_each_method(tmp_path: Path, monkeypatch: pytest.Mon
     wheels = tmp_path / "wheels"
     subprocess.run([*PIP, "wheel", "--no-deps", "--no-build-isolation", str(PACKAGE), "-w", str(wheels)], check=True)
     (wheel,) = wheels.iterdir()
-    manual = (ROOT / "docs" / "cameras" / "python.md").read_text().replace("/path/to/framedb", str(ROOT))
+    manual = (ROOT / "docs" / "install.md").read_text().replace("/path/to/framedb", str(ROOT))
     lines = [shlex.split(line)[2] for line in manual.splitlines() if line.startswith("pip install ")]
     assert len(lines) == 3
     methods = {str(n): requirement for n, requirement in enumerate([*lines, str(wheel)])}

@@ -13,10 +13,7 @@ from manual import Shell, Step, check, check_models_page, shell_with_agent
 LATER_PAGES = [
     "docs/cameras/cameras.md",
     "docs/cameras/consumers.md",
-    "docs/cameras/file-runs.md",
-    "docs/cameras/python.md",
     "docs/cameras/recording.md",
-    "docs/cameras/runs.md",
     "docs/cameras/stages.md",
     "docs/cameras/tutorial.md",
     "docs/jobs/scaling.md",

@@ -32,7 +32,17 @@ and moves when its node drains or dies. If there is no cluster, one is created.
 The command waits for the first frame. If none comes, it prints the cause and exits with 5.
 The camera stays, and an agent keeps trying.
 
-Without --pixels, the frames are raw pixels in shared memory if they fit, and JPEGs otherwise.`,
+Without --pixels, the frames are raw pixels in shared memory if they fit, and JPEGs otherwise.
+They are JPEGs too if the command sees no frame, if the source exists and is not local, or if
+the cluster has backup or spans nodes. To switch later, run camera update --pixels bgr24, and
+source metadata --local.
+
+A URL of a single JPEG is fetched again at the rate of --fps, by default once a second. With
+--keyframes and B-frames, each frame arrives up to two keyframe intervals late.
+
+--record-url gets the same login if its protocol, host and port are the same. Otherwise put
+user:password@ into it. If the recording shows an event 200 ms after its result, give
+--record-offset 200ms.`,
 		Example:           "  framedb camera add gate rtsp://192.0.2.7/main --login-file login.txt --fps 5 --record archive",
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: a.Run(func(ctx context.Context, s *command.Session, args []string) (err error) {

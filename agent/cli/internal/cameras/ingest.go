@@ -87,6 +87,21 @@ was acknowledged. Pictures make a run if --wait-for, --window or --resume is giv
 With --format data, any files make a run: each is sent as it is, as one frame of the size
 "data", with its name in the meta. A file that fails is named, and the others go on. With
 --resume, the next call sends only the files that are failed, unfinished, changed or new.
+A video then continues at its oldest unacknowledged frame. Keep --source, --wait-for, --shard
+and the options that change the frames. With --shard, give each node its own source and its own
+progress file, outside the folder.
+
+The meta of a run's frame has "file", the path below the folder; "position", in seconds;
+"index", its number among the file's sent frames; and "frame", its number among all of them, if
+that is known. Each file's time begins where the previous file has ended, or at its creation
+time if that is later.
+
+Pauses in a video are kept, and timestamps that jump are repaired. An MPEG-TS file with a wrong
+timestamp loses all its pauses of more than 10 s.
+
+A source has one run at a time. All stages before an awaited group are awaited too. If the
+pipeline ends with a stage, the run waits until that stage has a reader or a recording, unless
+--wait-for names it.
 
 Without --source, show the rate, lag and spool of each source that the agent ingests.
 On a terminal, or with --watch, the display refreshes every second.`,

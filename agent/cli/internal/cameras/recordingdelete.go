@@ -25,7 +25,8 @@ func recordingDelete(a *command.App) *cobra.Command {
 		Short:   "Delete a period of a recording",
 		Long: `Delete each stored segment that has a part of the period, and print the period that they covered.
 Segments have about ten seconds, so it is longer than the one that you give. For a period that has
-just ended, give --wait. Backups keep their copies.` + command.ConfirmHelp,
+just ended, give --wait. Backups keep their copies. If the source has both images and results
+in the period, both are deleted.` + command.ConfirmHelp,
 		Example:           "  framedb recording delete gate --from 10:00 --to 10:05",
 		ValidArgsFunction: a.CompleteSources(nil),
 		RunE: a.Run(func(ctx context.Context, s *command.Session, args []string) error {

@@ -28,7 +28,11 @@ func recordingGet(a *command.App) *cobra.Command {
 A FILE that ends in .jpg gets one picture, the first from --from on.
 
 Recorded video is copied without encoding, from the keyframe before --from. Recorded
-frames are encoded as H.264. The agent's ffmpeg does the work. After an error, no file is left.`,
+frames are encoded as H.264. The agent's ffmpeg does the work. After an error, no file is left.
+
+A clip cannot span a change of the codec, or with --upright a change of --rotate. The command
+then names the time of the change, and exits with 4. If nothing is recorded in the period, it
+exits with 3.`,
 		Example:           "  framedb recording get gate --from 10:00 --to 10:05 clip.mp4\n  framedb recording get gate --from -1m - | ffplay -",
 		ValidArgsFunction: a.CompleteSources(command.CompleteFiles),
 		RunE: a.Run(func(ctx context.Context, s *command.Session, args []string) error {

@@ -25,7 +25,12 @@ that is recorded already, the command changes only what is named. With a set of 
 node records into its own.
 
 With --stage instead of SOURCE, record what that stage forwards, without the pixels. That covers all
-its sources, also later ones.`,
+its sources, also later ones.
+
+A camera's H.264, H.265, MPEG-4 or MPEG-2 is copied without decoding, whatever its --fps and
+--sizes. Of any other source, the group recording-SOURCE stores each frame's largest size, so
+the source needs --groups. Each segment is an ordinary object whose key has its start in UTC,
+such as recordings/gate/2026-12-25/10/00-07.120.ts.`,
 		Example:           "  framedb recording start gate --to archive --keep 7d\n  framedb recording start --stage detector --to archive",
 		ValidArgsFunction: a.CompleteSources(nil),
 		RunE: a.Run(func(ctx context.Context, s *command.Session, args []string) error {

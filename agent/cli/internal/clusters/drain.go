@@ -33,6 +33,7 @@ The command waits until the groups that have consumers have finished the frames 
 were left behind, and the node has no vote in Raft and owns nothing that another
 agent could manage. It also waits for the video and the frames that the node has yet
 to send from its disk. It then lists what stays, with the command that moves it.
+The exit code is 0 even then, so a script must check "staying" in the output of -o json.
 
 Buckets and linked files stay. For a maintenance, leave them there: they are unavailable
 while the node is off. To retire the node, copy a bucket's folder to another one, run

@@ -110,6 +110,10 @@ class FrameDB(BucketCalls, InstanceCalls, LinkCalls, CameraCalls):
         other arrays as "npy". Bytes and the buffer of `cv2.imencode` are stored unchanged; `format` then names
         their format if it cannot be detected. The size of what is no picture is named "data".
 
+        Raw pixels go as `{"640x480": data}`, with one of ffmpeg's names as `format`, such as "rgb24" or "nv12". Their
+        rows must have no padding. Set no TTL on their Redis key, because its expiry time encodes the format. A Pillow
+        image keeps its EXIF orientation, so turn it only with `ImageOps.exif_transpose`.
+
         `time` is when the frame was taken, in seconds since 1970 or as a datetime. `meta` is data of your
         own for the consumers, up to 4 KiB of JSON. Both may hold numpy's scalars and arrays.
 
@@ -216,6 +220,8 @@ class FrameDB(BucketCalls, InstanceCalls, LinkCalls, CameraCalls):
 
         `forward` makes the group a stage, whose consumers may call `Frame.forward`. The next group reads its frames
         from the sources "GROUP.*". Other patterns, such as "*", do not match those.
+        A stage's name has no dot, and all its consumers must give `forward`. A narrow token must allow the sources
+        that the stage reads and those that it writes.
 
         With `until_end`, loops return when each source has had the end of a run, such as the last frame of a video
         file. They raise RunFailedError instead if frames are missing. A run ends when its frames are acknowledged.

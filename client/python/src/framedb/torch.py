@@ -76,6 +76,11 @@ class Frames(IterableDataset[tuple[Any, ...]]):  # type: ignore[misc]  # where t
     With `size="data"`, a file of `--format data` that is neither a picture nor an array comes as bytes.
 
     With `until_end=True`, the loop ends with the run. A batch is then cut short after a second without a frame.
+
+    In some cases a frame is acknowledged before the loop has it, so an epoch that ends early can lose frames without
+    counting them. That happens with several workers before PyTorch 2.6, with a loader other than PyTorch's
+    DataLoader, and if this module is first imported in a worker. It also happens if your own code reads ahead, and
+    with `until_end` if the loader has `drop_last` or another data set wraps this one.
     """
 
     def __init__(self, *sources: str, group: str | None = None, meta: bool = False, **options: Any) -> None:

@@ -114,7 +114,13 @@ class FrameData:
 
 
 class Frame(FrameData):
-    """A frame that a consumer was given."""
+    """A frame that a consumer was given.
+
+    `id` is unique, is safe as a file name, and stays the same when the frame is delivered again. `time` is that of
+    its capture, or of its storing if the writer gave none. `dropped` counts the frames that this group has missed
+    before it, and `dropped_before` those that earlier stages or the camera have missed. `restarted` means that an
+    unknown number of frames may be missing.
+    """
 
     id: str
     """Unique, the same on every delivery, and safe as a file name."""

@@ -203,7 +203,10 @@ class RecordingJob:
     def table(
         self, columns: Sequence[str] | None = None, *, start: When = None, end: When = None, partial: bool = False
     ) -> Any:
-        """Return a `pyarrow.Table` with a row for each result: `key`, `origin`, `time`, `version` and its fields."""
+        """Return a `pyarrow.Table` with a row for each result: `key`, `origin`, `time`, `version` and its fields.
+
+        If two nodes have recorded the same seconds, it has both results.
+        """
         from .readers.table import join
 
         return join((("", *result[1:]) for result in self._read_results(start, end, Reading(partial))), "", columns)

@@ -37,6 +37,8 @@ class RowJob(Job):
     keep their numbers, so `row` matches the index of `pandas.read_csv`. A row with too many cells or an open quote
     fails alone. A workbook's formula gives its saved value, and its row fails if there is none.
 
+    Parquet is unpacked before a row's size is known, so long, repeated values can take far more memory than the file.
+
     With `fields`, a row that lacks some of them is processed with a warning, and a row that lacks all of them fails.
     Equal rows get a call each. A row that moves to another file gets a new call, unless a checkpoint has its answer.
     """
