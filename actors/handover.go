@@ -21,7 +21,7 @@ func (a *Actors) Failover(ctx context.Context, name wire.ClusterName, to wire.Fr
 }
 
 // ForceMaster is like Failover, but also ends a wait for missing members, whose newer data is then
-// lost. All agents must have data format 12.
+// lost.
 func (a *Actors) ForceMaster(ctx context.Context, name wire.ClusterName, to wire.FrameDBID) error {
 	return a.changeMaster(ctx, name, func(r *instance.Record) (<-chan error, func()) { return r.ForceMaster(to) })
 }

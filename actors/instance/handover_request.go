@@ -21,7 +21,7 @@ func (r *Record) HandOver(to wire.FrameDBID) (answer <-chan error, withdraw func
 }
 
 // ForceMaster is like HandOver, but also ends a wait for missing members, whose newer data is then
-// lost. All agents must have data format 12.
+// lost.
 func (r *Record) ForceMaster(to wire.FrameDBID) (answer <-chan error, withdraw func()) {
 	return r.request(Handover{To: to, force: true})
 }

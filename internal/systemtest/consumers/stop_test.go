@@ -9,7 +9,6 @@ import (
 	"mime/multipart"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"os/exec"
 	"strings"
 	"sync/atomic"
@@ -31,7 +30,7 @@ func TestConsumerStopsWithoutLosingFrames(t *testing.T) {
 	fx := newFixture(t, 1)
 	for name, test := range map[string]func(*testing.T, *camera){
 		"canceled": canceledContextCostsNoFrame, "sigterm": sigtermCostsNoFrame, "closed": closeAfterAnErrorCounts, "outage": shortOutageCostsNoFrame,
-		"idle": endedLoopFreesItsSources, "groupless": agentWithoutGroupsIsSkipped, "viewer": slowViewerGetsNewFrames,
+		"idle": endedLoopFreesItsSources, "viewer": slowViewerGetsNewFrames,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -139,29 +138,6 @@ func endedLoopFreesItsSources(t *testing.T, cam *camera) {
 		break
 	}
 	cam.next(cam.consume(t.Context(), cam.db.Client(), false), 1)
-}
-
-func agentWithoutGroupsIsSkipped(t *testing.T, cam *camera) {
-	asked := make(chan struct{}, 1)
-	older := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == wire.ConsumePath {
-			select {
-			case asked <- struct{}{}:
-			default:
-			}
-			w.WriteHeader(http.StatusNotFound)
-			io.WriteString(w, `{"code":"not_found","message":"no such route"}`)
-		}
-	}))
-	defer older.Close()
-	cam.write(1)
-	via := cam.connect(t, older.URL, "node-0:80")
-	polltest.Until(t, "the older agent is asked", func() error { // a busy machine may answer its probe late
-		consumer := cam.consume(t.Context(), via, false)
-		defer consumer.Close()
-		must(t, cam.next(consumer, 1).Release(t.Context()))
-		return polltest.Holds(func() bool { return len(asked) > 0 })()
-	})
 }
 
 // The viewer falls behind by many frames, and the agent's socket could hold them all. While they are

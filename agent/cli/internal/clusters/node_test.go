@@ -18,6 +18,7 @@ func TestDrainWaitsUntilNodeHasNoVoteOrWork(t *testing.T) {
 	t.Parallel()
 	f := newFakeAPI(t)
 	f.Answer("PUT /v1/nodes/node1/drain", wire.Node{Name: "node1", Draining: true})
+	f.Answer("GET /v1/nodes/node1/drain", wire.DrainStatus{})
 	var polls atomic.Int32
 	f.On("GET /v1/status", func(w http.ResponseWriter, _ *http.Request) {
 		st := clitest.Status()
@@ -46,6 +47,7 @@ func TestDrainReportsRemainingWork(t *testing.T) {
 	t.Parallel()
 	f := newFakeAPI(t)
 	f.Answer("PUT /v1/nodes/node1/drain", wire.Node{Name: "node1", Draining: true})
+	f.Answer("GET /v1/nodes/node1/drain", wire.DrainStatus{})
 	o := clitest.Fixture{API: f}.Run(t, "node", "drain", "node1") // node3 drains, too: nobody is there to vote instead
 	if o.Code != 0 || !strings.HasPrefix(o.Stdout, "node1 is drained\nit keeps its vote in Raft") {
 		t.Errorf("exit %d: %s%s", o.Code, o.Stdout, o.Stderr)
