@@ -245,13 +245,13 @@ CONTINUE = b"HTTP/1.1 100 Continue\r\n\r\n"
 
 def test_stream_asks_again_until_it_is_admitted_and_reports_a_late_refusal(monkeypatch: pytest.MonkeyPatch) -> None:
     with scripted(monkeypatch, refusal(429, "overloaded"), b"", CONTINUE + refusal(413, "too_large")) as client:
-        put = StreamedPut.begin(client, "/a", {}, 0)
+        put = StreamedPut.begin(client, "/a", {})
     with contextlib.closing(put), pytest.raises(framedb.TooLargeError):
         put.send(memoryview(bytes(32 << 20)))
 
 
 def test_stream_without_an_answer_to_its_end_has_an_unknown_outcome(monkeypatch: pytest.MonkeyPatch) -> None:
     with scripted(monkeypatch, CONTINUE) as client:
-        put = StreamedPut.begin(client, "/a", {}, 0)
+        put = StreamedPut.begin(client, "/a", {})
     with contextlib.closing(put), pytest.raises(framedb.OutcomeUnknownError):
         put.finish()

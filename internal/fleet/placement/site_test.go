@@ -1,7 +1,9 @@
 package placement
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"log/slog"
 	"testing"
@@ -43,6 +45,7 @@ func newSite(t *testing.T, maxCameras int) *site {
 		Answers:     func(_ context.Context, n *wire.Node) bool { return !s.dead[n.Name] },
 		ServesAPI:   func(context.Context, *wire.Node) bool { return false },
 		MayTakeOver: func(wire.NodeName) bool { return !s.minority },
+		fakeRedis:   s.probeRedis,
 	}
 	return s
 }
@@ -54,12 +57,29 @@ func (s *site) members() (all []wire.Member) {
 	return all
 }
 
-// Call answers for each live node, which has no trouble to report, and stops each camera at once.
-func (s *site) Call(_ context.Context, to wire.NodeName, _ []byte) ([]byte, error) {
-	if s.dead[to] {
+// Call stops each camera at once. The nodes give no reports, so the Mover learns of them only by its probes.
+func (s *site) Call(_ context.Context, to wire.NodeName, text []byte) ([]byte, error) {
+	var req request
+	if err := json.Unmarshal(bytes.TrimPrefix(text, []byte(callPrefix)), &req); err != nil {
+		return nil, err
+	}
+
+	if req.Stop == nil || s.dead[to] {
 		return nil, wire.ErrUnavailable
 	}
 	return []byte("{}"), nil
+}
+
+// probeRedis finds the Redis of each live node, without runs.
+func (s *site) probeRedis(clusters []*wire.Cluster) runs {
+	all := runs{}
+	for _, c := range clusters {
+		all[c.Name] = nil
+		if !s.dead[nodeOf(c)] {
+			all[c.Name] = map[wire.SourceID]bool{}
+		}
+	}
+	return all
 }
 
 func (s *site) PrepareMove(_ context.Context, source wire.SourceID, _ wire.NodeTag, _ wire.ClusterName) error {

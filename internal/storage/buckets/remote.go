@@ -110,7 +110,6 @@ func (r remote) Remove(context.Context, []bodies.Name) error {
 
 // WriteRecord implements bodies.Recorder.
 func (r remote) WriteRecord(ctx context.Context, name bodies.Name, record []byte) error {
-
 	req, err := r.request(ctx, http.MethodPut, "bodies/"+name.String()+"/record", url.Values{}, bytes.NewReader(record))
 	if err != nil {
 		return err

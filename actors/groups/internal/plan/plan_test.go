@@ -45,9 +45,9 @@ func TestSubscriptionStartsAtExpectedPosition(t *testing.T) {
 		"a new mapping": {[]state.Command{join, mapping("cam", "a1")}, groupstore.Subscription{Last: groupstore.FromStart}},
 		"a move":        {[]state.Command{mapping("cam", "a2"), join, move}, groupstore.Subscription{Last: groupstore.FromStart, Held: true}},
 		"a removed cluster": {[]state.Command{mapping("cam", "a2"), join, state.RemoveCluster{Name: "a2"}},
-			groupstore.Subscription{Last: groupstore.FromStart, Reports: []groupstore.Report{{Index: 6, Restarted: true}}}},
+			groupstore.Subscription{Last: groupstore.FromStart, Reports: []groupstore.Report{{Index: 7, Restarted: true}}}},
 		"another copy": {[]state.Command{join, mapping("cam", "b1"), mapping("cam", "a1"), state.RemoveMapping{Source: "cam", NodeTag: "b"}},
-			groupstore.Subscription{Restart: true, Held: true, Stay: 7}},
+			groupstore.Subscription{Restart: true, Held: true, Stay: 8}},
 	} {
 		l := newLog()
 		for _, cmd := range c.steps {
