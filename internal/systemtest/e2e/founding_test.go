@@ -159,6 +159,16 @@ func checkUpgradeKeepsWrites(t *testing.T, replacesPods bool) {
 func upgradeRelease(t *testing.T, flags ...string) {
 	t.Helper()
 	output(t, "helm", append([]string{"upgrade", "framedb", chart, "--namespace", namespace}, flags...)...)
-	must(t, "-n", namespace, "delete", "pods", "-l", "app=framedb-agent")
+
+	remedy := []string{"-n", namespace, "delete", "pods", "-l", "app=framedb-agent"}
+	eventually(t, 3*time.Minute, "the first new pod waits, and names the remedy", func() error {
+		logs, err := kubectl("-n", namespace, "logs", "-l", "app=framedb-agent", "--tail=20")
+		if !strings.Contains(logs, "kubectl "+strings.Join(remedy, " ")) {
+			return fmt.Errorf("got %v and\n%s", err, logs)
+		}
+		return nil
+	})
+
+	must(t, remedy...)
 	awaitAgents(t)
 }
