@@ -122,22 +122,19 @@ func TestComposeUpgradesTheRelease(t *testing.T) {
 	// The release is compiled already, so its folder takes the place of the stage that would do that.
 	before.run("docker build -f deploy/Dockerfile --target standalone --build-context build=. -t " + project + "-framedb .")
 
-	// The release has no health check to wait for.
-	before.follow("install.md", "Docker Compose", "up -d", "up -d && timeout 300 sh -c 'until "+before.framedb+" status; do sleep 1; done'")
+	before.follow("install.md", "Docker Compose")
 	before.run(before.framedb + " camera add gate " + before.startCameraOnBridge() + " --record archive")
 	before.storeObject()
 	before.wantWorking()
 
-	// The new image, with the release's compose.yaml.
-	now.run("docker compose build")
-	before.run("docker compose up -d")
-	before.run(before.framedb+" version", now.run(*files+"/out/usr/bin/framedb version"))
-	before.wantWorking()
+	// `git pull` leaves the user's own files in the checkout.
+	now.run("sudo cp -a " + before.dir + "/.secrets . && docker compose up -d --build --wait")
+	now.run(now.framedb+" version", now.run(*files+"/out/usr/bin/framedb version"))
+	now.wantWorking()
 
-	// The new compose.yaml has no file of tokens, so the release's token moves into the agent.
-	now.run("sudo cp -a " + before.dir + "/.secrets . && docker compose up -d --wait")
+	// The new compose.yaml has no file of tokens, so the changelog moves the release's token into the agent.
 	awaitAnswer(t, clustersURL, now.run("cat .secrets/token"), http.StatusUnauthorized)
-	now.run(now.framedb + " token create admin --role admin --from-file /dev/stdin <.secrets/token")
+	now.run(now.run("grep -o 'docker compose exec [^`]* --from-file [^`]*' docs/CHANGELOG.md"))
 	now.wantRevocation()
 	now.wantWorking()
 }

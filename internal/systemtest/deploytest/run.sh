@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# run.sh [compose] [systemd] builds the last commit and the release of data format 5, and tests both engines or the given one.
+# run.sh [compose] [systemd] builds the last commit and the latest release, and tests both engines or the given one.
 # Each test runs in a lab of its own. With DEPLOY_HERE=1 it uses this machine's Docker and systemd instead,
 # and installs and removes packages, so set that only on a machine that you can throw away.
 set -euo pipefail
@@ -15,8 +15,7 @@ work=$(mktemp -d)
 trap '"${as_root[@]}" rm -rf --one-file-system "$work"' EXIT
 chmod 755 "$work"
 
-# The tests of upgrades follow the manual's steps from format 5, whose package and compose.yaml differ from today's.
-commit=$(sed -nE 's/^\s+5: +"([0-9a-f]+)".*/\1/p' internal/testkit/agenttest/release.go)
+commit=$(sed -nE 's/^const latestRelease = "([0-9a-f]+)"$/\1/p' internal/testkit/agenttest/release.go)
 release=$cache/release-$commit
 if [ ! -e "$release" ]; then
   rm -rf "$release.new"

@@ -103,8 +103,7 @@ func (s *shell) finally(line string) {
 }
 
 var (
-	// The manuals of earlier releases indent their commands.
-	codeBlock = regexp.MustCompile("(?m)^```sh\n((?:[^`\n].*\n)+)|((?:^    .*\n)+)")
+	codeBlock = regexp.MustCompile("(?m)^```sh\n((?:[^`\n].*\n)+)")
 	namedFile = regexp.MustCompile("(?s)```\\w+\n# ([\\w.]+)\n(.*?)```")
 )
 
@@ -121,24 +120,32 @@ func (s *shell) section(page, heading string) string {
 	return section
 }
 
+// blocks returns the blocks of commands below a heading of the tree's manual.
+func (s *shell) blocks(page, heading string) []string {
+	s.t.Helper()
+	var blocks []string
+	for _, block := range codeBlock.FindAllStringSubmatch(s.section(page, heading), -1) {
+		blocks = append(blocks, block[1])
+	}
+
+	if len(blocks) == 0 {
+		s.t.Fatalf("%s has no commands below the heading %q", page, heading)
+	}
+	return blocks
+}
+
 // follow runs the first block of commands below a heading of the tree's manual. edits are pairs of old and new text.
 // Before that, it saves each fence there whose first line is a comment with the name of a file.
 func (s *shell) follow(page, heading string, edits ...string) {
 	s.t.Helper()
-	section := strings.NewReplacer(edits...).Replace(s.section(page, heading))
-	for _, file := range namedFile.FindAllStringSubmatch(section, -1) {
+	edit := strings.NewReplacer(edits...).Replace
+	for _, file := range namedFile.FindAllStringSubmatch(edit(s.section(page, heading)), -1) {
 		if err := os.WriteFile(filepath.Join(s.dir, file[1]), []byte(file[2]), 0o644); err != nil {
 			s.t.Fatal(err)
 		}
 	}
 
-	section = namedFile.ReplaceAllString(section, "")
-	block := codeBlock.FindStringSubmatch(section)
-	if block == nil {
-		s.t.Fatalf("%s has no commands below the heading %q", page, heading)
-	}
-
-	for line := range strings.Lines(block[1] + block[2]) {
+	for line := range strings.Lines(edit(s.blocks(page, heading)[0])) {
 		s.run(strings.TrimSpace(line))
 	}
 }

@@ -12,10 +12,10 @@ import (
 
 const (
 	install = "DEBIAN_FRONTEND=noninteractive apt-get install -y "
-	// servers prints the process IDs of the agent's Redis servers and databases.
-	servers = "pgrep -u framedb 'redis-server|mariadbd'"
-	// redisServers leaves out the databases, because that of a bucket stops with its agent.
+	// redisServers prints the process IDs of the agent's Redis servers.
 	redisServers = "pgrep -u framedb redis-server"
+	// asNobody runs a command as a user who is neither root nor the agent's.
+	asNobody = "runuser -u nobody -- "
 )
 
 // newServer returns a shell of root on a machine without FrameDB, and leaves it so when the test ends.
@@ -33,15 +33,20 @@ func newServer(t *testing.T) deployment {
 	return deployment{s, "framedb"}
 }
 
-// giveWork gives the agent a cluster, a recorded camera and an object. kind is "bucket" or "storage".
-func (d deployment) giveWork(kind string) {
-	d.t.Helper()
-	d.run("framedb cluster create cameras --node-tag node-1")
-	d.run("framedb " + kind + " create archive --node-tag node-1")
-
+// asUser returns the shell of the user who has called sudo.
+func (d deployment) asUser() *shell {
 	user := *d.shell
 	user.prefix = user.prefix[1:]
-	d.run("framedb camera add gate " + user.startCamera("127.0.0.1") + " --record archive")
+	return &user
+}
+
+// giveWork gives the agent a cluster, a recorded camera and an object.
+func (d deployment) giveWork() {
+	d.t.Helper()
+	d.run("framedb cluster create cameras --node-tag node-1")
+	d.run("framedb bucket create archive --node-tag node-1")
+
+	d.run("framedb camera add gate " + d.asUser().startCamera("127.0.0.1") + " --record archive")
 
 	d.storeObject()
 	d.wantWorking()
@@ -75,17 +80,24 @@ func (d deployment) wantOnlyLostFrames() {
 func TestSystemdFollowsTheManual(t *testing.T) {
 	d := newServer(t)
 	d.wantSame("ss --listening --tcp --udp --numeric --no-header", install+*files+"/framedb.deb")
-	d.run("systemctl enable --now framedb && framedb status")
+
+	user := d.asUser()
+	user.follow("operations/servers.md", "One server")
 
 	d.finally("rm -rf /srv/framedb-deploytest")
 	d.fillFolder("/srv/framedb-deploytest/docs")
 	d.follow("operations/servers.md", "Link a folder", "/srv/data", "/srv/framedb-deploytest")
 	d.wantLinked()
 
-	d.giveWork("bucket")
-	d.run("! runuser -u nobody -- framedb bucket list", "token create")
+	d.giveWork()
+
+	// The manual's second block gives the user a token.
+	user.run("! framedb bucket list", "token create")
+	user.finally("rm ~/framedb.token")
+	user.run(user.blocks("operations/servers.md", "One server")[1]+"framedb bucket list", "archive")
+
 	d.run("framedb token create nobody --role admin >/srv/framedb-deploytest/token")
-	d.runProgram("cd /; runuser -u nobody -- env FRAMEDB_TOKEN_FILE=/srv/framedb-deploytest/token PYTHONPATH="+*files+"/checkout/client/python/src python3 -B", "as-nobody")
+	d.runProgram("cd /; "+asNobody+"env FRAMEDB_TOKEN_FILE=/srv/framedb-deploytest/token PYTHONPATH="+*files+"/checkout/client/python/src python3 -B", "as-nobody")
 	d.run("framedb status --check")
 
 	d.wantSame(redisServers, "systemctl restart framedb")
@@ -123,19 +135,20 @@ func TestSystemdUpgradesTheRelease(t *testing.T) {
 	d := newServer(t)
 	d.run(install + *files + "/release/framedb.deb")
 	d.run("systemctl enable --now framedb")
-	d.await("framedb status")
-	d.giveWork("storage")
+	d.giveWork()
+	d.run("framedb storage create ledger --node-tag node-1")
+	d.run("echo balanced | framedb object put ledger/today -")
+	d.run(asNobody+"framedb bucket list", "archive")
 
-	d.wantSame(servers, install+*files+"/framedb.deb", "disable --now redis-sentinel")
+	d.wantSame(redisServers, "systemctl stop framedb && "+install+*files+"/framedb.deb && systemctl start framedb")
 	d.run("cmp /proc/$(systemctl show --value -p MainPID framedb)/exe " + *files + "/out/usr/bin/framedb")
 	d.wantWorking()
+	d.await("framedb object get ledger/today -", "balanced")
 
-	// The agent does without the package that the release has brought.
-	d.run("apt-get purge -y redis-sentinel")
-	d.run("framedb cluster create later --node-tag node-1")
-
-	// An administrator's copy of the release's unit.
-	d.run("cp " + *files + "/release/deploy/package/framedb.service /etc/systemd/system && systemctl daemon-reload")
-	d.wantSame(servers, "systemctl restart framedb")
+	// The changelog's step for programs that have no token yet.
+	d.run("! "+asNobody+"framedb bucket list", "token create")
+	d.run("echo 'anonymous_role: admin' >>/etc/framedb/agent.yaml")
+	d.wantSame(redisServers, "systemctl restart framedb")
+	d.await(asNobody+"framedb bucket list", "archive")
 	d.wantWorking()
 }
