@@ -1,5 +1,6 @@
 from __future__ import annotations
 
+import atexit
 import contextlib
 import gc
 import itertools
@@ -17,6 +18,7 @@ from numbered import KINDS, Numbered
 
 import framedb
 from framedb._jobs.workers import part_health
+from framedb._storage import unstored
 from framedb._transport import http, localpool
 
 _SOURCE = str(ROOT / "client" / "python" / "src")
@@ -26,6 +28,7 @@ _REAL_LIMITS = time_limits.extend()
 os.environ["PYTHONPATH"] = os.pathsep.join([_SOURCE, str(Path(time_limits.__file__).parent)])
 os.environ["OPENBLAS_NUM_THREADS"] = os.environ["OPENCV_FOR_THREADS_NUM"] = "1"  # idle threads of these pools spin
 signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell ignores it for jobs in the background
+atexit.unregister(unstored.fail_at_exit)  # tests drop files on purpose
 _numbers = itertools.count(1)
 
 

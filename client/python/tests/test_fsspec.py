@@ -1,7 +1,6 @@
 """`framedb://` passes fsspec's abstract suites, on a bucket and on a cluster.
 
-The suites skip no test. They leave out their assertions about empty folders, because a folder exists only while it has
-an object (`supports_empty_directories`). fsspec's `abstract.mv` tests only its local file system.
+The suites skip no test. fsspec's `abstract.mv` tests only its local file system.
 """
 
 from __future__ import annotations
@@ -62,7 +61,7 @@ class Fixtures(abstract.AbstractFixtures):
 
     @pytest.fixture
     def supports_empty_directories(self) -> bool:
-        return False
+        return True
 
 
 @pytest.mark.slow
@@ -221,6 +220,19 @@ def test_rmdir_deletes_only_the_marker_of_an_empty_folder(
     assert fs.exists(folder)
     fs.rmdir(folder)
     assert not fs.exists(folder)
+
+
+def test_made_folder_exists_until_it_is_removed(fs: FrameDBFileSystem, top: str) -> None:
+    """Lightning's CSVLogger asks `isdir` after `makedirs`, and DuckDB lists its folder of partitions."""
+    fs.makedirs(f"framedb://{top}/a/b/c/", exist_ok=True)
+    assert (fs.isdir(f"{top}/a/b/c"), fs.ls(f"{top}/a/b/c"), fs.find(top)) == (True, [], [])
+    assert fs.ls(f"{top}/a", detail=False) == [f"{top}/a/b"]
+    fs.rm(f"{top}/a", recursive=True)
+    assert not fs.exists(top)
+
+    fs.mkdir(f"{top}/a")
+    fs.rmdir(f"{top}/a")
+    assert not fs.exists(top)
 
 
 def test_listings_have_instances_and_no_frames(fs: FrameDBFileSystem, db: framedb.FrameDB, job_bucket: None) -> None:

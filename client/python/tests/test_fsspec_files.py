@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import gc
-import gzip
 import io
 import os
 import pickle
@@ -12,15 +11,15 @@ import random
 import subprocess
 import sys
 import tempfile
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import fsspec
 import pandas
 import pytest
-from fsspec.core import OpenFile
 from fsspec.implementations.cached import CachingFileSystem
+from fsspec_openers import OPENERS, start
 from jobs import BUCKET
 
 import framedb
@@ -28,20 +27,6 @@ from framedb._storage.upload import StreamedPut
 from framedb.fsspec import FrameDBFileSystem
 
 DATA = random.Random(1).randbytes(3 << 20)
-
-# Each takes a file system and a path, and returns a file for text or bytes. The path's extension names its codec.
-OPENERS: dict[str, Callable[[Any, str], Any]] = {
-    "binary": lambda fs, path: fs.open(path, "wb"),
-    "text": lambda fs, path: fs.open(path, "w"),
-    "buffered": lambda fs, path: io.BufferedWriter(fs.open(path, "wb")),
-    "own.gz": lambda fs, path: gzip.open(fs.open(path, "wb"), "wb"),  # noqa: SIM115
-    "own-text.gz": lambda fs, path: gzip.open(fs.open(path, "wb"), "wt"),  # noqa: SIM115
-    "binary.gz": lambda fs, path: fs.open(path, "wb", compression="infer"),
-    "text.bz2": lambda fs, path: fs.open(path, "w", compression="infer"),
-    "binary.zip": lambda fs, path: fs.open(path, "wb", compression="infer"),
-    "core-text.gz": lambda fs, path: OpenFile(fs, path, "w", compression="infer").open(),
-    "core.xz": lambda fs, path: OpenFile(fs, path, "wb", compression="infer").open(),
-}
 
 
 @pytest.fixture
@@ -58,24 +43,18 @@ def top(prefix: str) -> str:
     return f"{BUCKET}/{prefix[:-1]}"
 
 
-def start(fs: Any, path: str) -> Any:
-    """Return an open file with the text "new". The path's name chooses its opener."""
-    file = OPENERS[path.rpartition("/")[2]](fs, path)
-    file.write("new" if isinstance(file, io.TextIOBase) else b"new")
-    return file
-
-
 def unpacked(fs: Any, path: str) -> bytes:
     with fs.open(path, compression="infer") as file:
         return bytes(file.read())
 
 
-def run(program: str, top: str) -> str:
-    """Run a program that has `start`, `fs` and `paths`, and return what it reports."""
-    head = "import sys, threading\nfrom test_fsspec_files import OPENERS, FrameDBFileSystem, start\n"
-    head += f"fs, paths = FrameDBFileSystem(), ['{top}/' + name for name in OPENERS]\n"
+def run(program: str, top: str) -> tuple[int, str]:
+    """Run a program that has `start`, `fs`, `top` and `paths`, and return its exit status and what it reports."""
+    head = "import io, sys, threading, framedb, framedb.fsspec\nfrom fsspec_openers import OPENERS, start\n"
+    head += f"fs, top = framedb.fsspec.FrameDBFileSystem(), '{top}'\npaths = [top + '/' + name for name in OPENERS]\n"
     command = [sys.executable, "-c", head + program]
-    return subprocess.run(command, cwd=Path(__file__).parent, capture_output=True, text=True).stderr
+    done = subprocess.run(command, cwd=Path(__file__).parent, capture_output=True, text=True)
+    return done.returncode, done.stderr
 
 
 @pytest.mark.parametrize("name", OPENERS)
@@ -111,8 +90,23 @@ def test_dropped_file_is_stored(fs: FrameDBFileSystem, top: str, name: str) -> N
     assert unpacked(fs, f"{top}/{name}") == b"new"
 
 
+@pytest.fixture(params=["alone", "traced"])
+def tracer(request: pytest.FixtureRequest) -> Iterator[Any]:
+    """Also runs a test under a trace function, as debuggers and coverage tools install one."""
+    previous = sys.gettrace()
+    sys.settrace(previous if request.param == "alone" else lambda *_: None)
+    yield sys.gettrace()
+    sys.settrace(previous)
+
+
 @pytest.mark.parametrize("name", ["binary", "binary.gz"])
-def test_file_is_not_stored_if_an_exception_drops_it(fs: FrameDBFileSystem, top: str, name: str) -> None:
+def test_file_is_not_stored_if_an_exception_drops_it(fs: FrameDBFileSystem, top: str, name: str, tracer: Any) -> None:
+    def save_with_cleanup() -> None:
+        try:
+            pickle.dump([DATA[:200_000], sys.stdout], OPENERS[name](fs, path))
+        except KeyError:
+            pytest.fail("got KeyError, want TypeError")
+
     path = f"{top}/{name}"
     pickle.dump("old", OPENERS[name](fs, path))
 
@@ -120,7 +114,9 @@ def test_file_is_not_stored_if_an_exception_drops_it(fs: FrameDBFileSystem, top:
         pickle.dump([DATA[:200_000], sys.stdout], OPENERS[name](fs, path))
     with pytest.raises(ZeroDivisionError):
         (lambda: OPENERS[name](fs, path).write(bytes(1 // 0)))()
-    assert (pickle.loads(unpacked(fs, path)), sys.gettrace()) == ("old", None)
+    with pytest.raises(TypeError):
+        save_with_cleanup()
+    assert (pickle.loads(unpacked(fs, path)), sys.gettrace(), sys.getprofile()) == ("old", tracer, None)
 
 
 def test_file_is_stored_if_the_end_of_a_generator_drops_it(fs: FrameDBFileSystem, top: str) -> None:
@@ -161,7 +157,7 @@ def test_compressed_file_raises_its_error(fs: FrameDBFileSystem) -> None:
 
 @pytest.mark.slow
 def test_open_files_are_stored_when_the_program_ends(fs: FrameDBFileSystem, top: str) -> None:
-    assert run("files = [start(fs, path) for path in paths]", top) == ""
+    assert run("files = [start(fs, path) for path in paths]", top) == (0, "")
     assert {name: unpacked(fs, f"{top}/{name}") for name in OPENERS} == dict.fromkeys(OPENERS, b"new")
 
 
@@ -174,12 +170,35 @@ def test_open_files_are_stored_when_the_program_ends(fs: FrameDBFileSystem, top:
         "def save(path):\n file = start(fs, path)\n began.release()\n threading.Event().wait()\n"
         "began = threading.Semaphore(0)\n"
         "for path in paths:\n threading.Thread(target=save, args=[path], daemon=True).start()\n began.acquire()",
+        "files = [start(fs, path) for path in paths]\nsys.exit(1)",
+        "def save():\n files = [start(fs, path) for path in paths]\n sys.exit(1)\nsave()",
     ],
-    ids=["globals", "locals", "threads"],
+    ids=["globals", "locals", "threads", "globals at sys.exit", "locals at sys.exit"],
 )
 def test_open_files_are_not_stored_when_the_program_is_cut_short(fs: FrameDBFileSystem, top: str, program: str) -> None:
-    assert run(program, top).count("was not stored") == len(OPENERS)
-    assert fs.find(top) == []
+    status, reports = run(program, top)
+    assert (status != 0, reports.count("was not stored"), fs.find(top)) == (True, len(OPENERS), [])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "program",
+    [
+        "start(fs, 'nowhere/binary')",
+        "file = start(fs, 'nowhere/text')",
+        "io.TextIOWrapper(framedb.connect().objects('nowhere').open('a', 'wb')).write('new')",
+        "framedb.connect().objects('alpha').open('a', 'wb').write(b'new')",
+        "file = framedb.connect().objects('alpha').open('a', 'wb')",
+    ],
+)
+def test_program_fails_if_its_unclosed_file_is_missing(fs: FrameDBFileSystem, tmp_path: Path, program: str) -> None:
+    status, reports = run(f"local = open('{tmp_path}/a', 'w')\nlocal.write('flushed')\n{program}", "")
+    assert (status, reports.count("was not stored"), (tmp_path / "a").read_text()) == (120, 1, "flushed")
+
+
+def test_program_keeps_its_status_if_its_files_are_closed(fs: FrameDBFileSystem, top: str) -> None:
+    program = "start(fs, top + '/text').close()\nstart(fs, top + '/binary').abort()\nsys.exit(3)"
+    assert (run(program, top), fs.find(top)) == ((3, ""), [f"{top}/text"])
 
 
 def test_transaction_stores_what_wrappers_still_hold(fs: FrameDBFileSystem, top: str) -> None:
@@ -256,6 +275,26 @@ def test_append_serves_pandas(fs: FrameDBFileSystem, top: str, name: str) -> Non
     for number in range(3):
         pandas.DataFrame({"n": [number]}).to_csv(f"framedb://{top}/{name}", mode="a", header=not number, index=False)
     assert unpacked(fs, f"{top}/{name}") == b"n\n0\n1\n2\n"
+
+
+@pytest.mark.parametrize("encoding", ["utf-16", "utf-32", "utf-8-sig"])
+def test_text_has_one_byte_order_mark(fs: FrameDBFileSystem, top: str, encoding: str) -> None:
+    table = pandas.DataFrame({"été": [1]})
+    for mode in "wa":
+        table.to_csv(f"framedb://{top}/a.csv", mode=mode, encoding=encoding, index=False)
+        with fs.open(f"{top}/a.txt", mode, encoding=encoding) as text:
+            text.write("été\n1\n")
+    assert fs.cat(f"{top}/a.csv") == fs.cat(f"{top}/a.txt") == ("été\n1\n" * 2).encode(encoding)
+
+
+@pytest.mark.filterwarnings("ignore:zip and tar do not support")
+def test_append_to_an_archive_fails_with_its_cause(fs: FrameDBFileSystem, top: str) -> None:
+    table, url = pandas.DataFrame({"a": [1]}), f"framedb://{top}/a.csv.zip"
+    table.to_csv(url)
+    before = fs.cat(url)
+    with pytest.raises((framedb.Error, io.UnsupportedOperation), match="write a local file"):
+        table.to_csv(url, mode="a")
+    assert fs.cat(url) == before
 
 
 def test_append_fails_if_another_write_came_first(fs: FrameDBFileSystem, top: str) -> None:

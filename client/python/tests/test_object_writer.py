@@ -15,6 +15,7 @@ import tracemalloc
 import zipfile
 from collections.abc import Iterator
 
+import av
 import pytest
 from jobs import BUCKET
 
@@ -57,14 +58,25 @@ def test_writer_stores_its_pieces_at_close(store: framedb.Objects, prefix: str, 
 def test_writer_serves_libraries(store: framedb.Objects, prefix: str) -> None:
     with store.open(prefix + "zip", "wb") as file, zipfile.ZipFile(file, "w") as archive:
         archive.writestr("data", DATA)
-    with store.open(prefix + "text", "wb") as file, io.TextIOWrapper(file, "utf-8") as text:
+    with store.open(prefix + "text", "wb") as file, io.TextIOWrapper(file, "utf-16") as text:
         text.write("été")
         with pytest.raises(TypeError):
             file.write("")
 
     with store.open(prefix + "zip") as file, zipfile.ZipFile(file) as archive:
         assert archive.read("data") == DATA
-    assert store.get(prefix + "text").decode() == "été"
+    assert store.get(prefix + "text") == "été".encode("utf-16")
+
+
+def test_writer_serves_a_muxer_that_would_like_to_seek(db: framedb.FrameDB, prefix: str) -> None:
+    store = db.objects("alpha")
+    with store.open(prefix + "a.mkv", "wb") as file, av.open(file, "w", "matroska") as video:
+        stream = video.add_stream("mjpeg", rate=1, width=16, height=16, pix_fmt="yuvj420p")
+        video.mux(stream.encode(av.VideoFrame(16, 16, "yuvj420p")))
+        video.mux(stream.encode())
+
+    with av.open(io.BytesIO(store.get(prefix + "a.mkv"))) as video:
+        assert len(list(video.decode())) == 1
 
 
 @SIZES

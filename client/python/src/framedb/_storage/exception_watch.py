@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import atexit
 import sys
+import threading
 import weakref
+from types import FrameType
 
 from .._errors import Error
+from .next_call import last_operation
 
 
 class ExceptionWatch:
@@ -14,6 +17,7 @@ class ExceptionWatch:
 
     def __init__(self) -> None:
         self._uncaught = getattr(sys, "last_value", None)
+        self._program = _program_frame()
         self._fatal: BaseException | None = None
         self._handled: list[BaseException] = []
         _watches.add(self)
@@ -33,8 +37,23 @@ class ExceptionWatch:
 
     def uncaught(self) -> BaseException | None:
         """Return the new exception that has ended the program, or a notebook's cell."""
-        exception = getattr(sys, "last_value", None)
-        return None if exception is self._uncaught else exception
+        exception: BaseException | None = getattr(sys, "last_value", None)
+        if exception is not self._uncaught:
+            return exception
+
+        # Python keeps neither a SystemExit nor its status. Only the program's frame shows that it did not return.
+        program = self._program
+        if program and program is not _program_frame() and not last_operation(program).startswith("RETURN"):
+            return SystemExit()
+        return None
+
+
+def _program_frame() -> FrameType | None:
+    """Return the outermost frame of the main script or module, while that runs."""
+    frame = sys._current_frames().get(threading.main_thread().ident or 0)
+    while frame and frame.f_back:
+        frame = frame.f_back
+    return frame if frame and frame.f_code.co_name in ("<module>", "_run_module_as_main") else None
 
 
 _watches: weakref.WeakSet[ExceptionWatch] = weakref.WeakSet()
@@ -49,7 +68,7 @@ def _remember_fatal() -> None:
 
 def interrupted(name: str, cause: BaseException) -> BaseException:
     """Return what `close` raises in place of storing a part."""
-    message = f"{name!r} was not stored, because it was closed during {type(cause).__name__}, and may be incomplete"
+    message = f"{name!r} was not stored, because it was closed during {cause!r:.300}, and may be incomplete"
     error = Error(message, code="aborted", remedy="to store it anyway, close it after the `except` block")
 
     # A loop that retries after each Exception must not swallow Ctrl-C.

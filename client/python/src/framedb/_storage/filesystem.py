@@ -33,6 +33,7 @@ from .copies import place
 from .fsspec_errors import os_error, translated
 from .fsspec_reader import CachedReader, Reader
 from .fsspec_writer import Writer, begin_upload
+from .made_folders import MadeFolders
 from .object_values import ObjectInfo
 from .objects import Objects
 
@@ -49,7 +50,7 @@ class ObjectFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
 
     def __init__(self, client: Client) -> None:
         super().__init__()
-        self._client = client
+        self._client, self._made = client, MadeFolders()
 
     def _split(self, path: str) -> tuple[Objects, str]:
         """Return the instance and the key of a path. The key is empty for the top of an instance."""
@@ -72,6 +73,7 @@ class ObjectFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
         with translated(path):
             for info in objects._list_with_folders(f"{key}/" if key else "", delimiter):
                 yield _entry(objects.id, info)
+        yield from map(_folder, self._made.below(self._strip_protocol(path), is_recursive=delimiter == _NO_FOLDERS))
 
     def _file_info(self, path: str) -> dict[str, Any] | None:
         objects, key = self._split(path)
@@ -122,6 +124,16 @@ class ObjectFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
         elif "/" in path:
             entries = {path: self.info(path)}
         return [entries[name] if detail else name for name in sorted(entries)]
+
+    def mkdir(self, path: str, create_parents: bool = True, **kwargs: Any) -> None:
+        """Store nothing, but show the folder to this program until that removes it."""
+        path = self._strip_protocol(path)
+        if "/" in path:
+            self._made.add(path)
+
+    def makedirs(self, path: str, exist_ok: bool = False) -> None:
+        """Like `mkdir`."""
+        self.mkdir(path)
 
     def walk(self, path: str, *arguments: Any, **kwargs: Any) -> Any:
         """Walk a tree. By default only a missing folder is left out, and other errors are raised."""
@@ -247,7 +259,9 @@ class ObjectFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
     ) -> None:
         """Store a local file."""
         file = Path(lpath)
-        if not file.is_dir():
+        if file.is_dir():
+            self.mkdir(rpath)
+        else:
             callback.set_size(file.stat().st_size)
             self._put(rpath, file, mode, lambda done, _: callback.absolute_update(done), kwargs)
 
@@ -307,6 +321,7 @@ class ObjectFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
 
         for source, target in plan:
             self._transfer(Objects.move, source, target)
+            self._made.remove(source)
 
     def _transfer(self, call: Callable[..., object], source: str, target: str) -> None:
         """Copy or move an object. Of a folder, it takes only the marker."""
@@ -319,6 +334,7 @@ class ObjectFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
             if self.isfile(source) or not self.isdir(source):
                 raise
             if new_key:
+                self.mkdir(target)
                 with contextlib.suppress(FileNotFoundError), translated(source):
                     call(objects, f"{key}/", f"{new_key}/", into=other.id)
 
@@ -346,6 +362,9 @@ class ObjectFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
 
     def _delete(self, path: str, suffix: str = "") -> bool:
         """Delete an object, or with the suffix "/" a folder's marker. Report whether it has existed."""
+        if suffix:
+            self._made.remove(path)
+
         objects, key = self._split(path)
         with contextlib.suppress(FileNotFoundError), translated(path):
             if key:

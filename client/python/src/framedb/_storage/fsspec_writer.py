@@ -6,28 +6,26 @@ import atexit
 import contextlib
 import gc
 import io
-import logging
 import sys
 import time
 import weakref
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from functools import partial
 from typing import Any
 
 from .._errors import NotFoundError
 from .._values import parse_time
 from .fsspec_errors import translated
-from .next_step import before_next_step
+from .next_call import before_next_call
 from .object_values import ObjectInfo, as_bytes
 from .objects import Objects
+from .unstored import report_unstored, reporting
 from .upload import Upload
 from .wrappers import close_wrappers, is_in_use
 from .writer import ObjectWriter
 
 _SPOOL_LIMIT = 256 << 20  # the temporary folder may be memory
 _LEAST_TTL = 0.001
-
-_log = logging.getLogger("framedb")
 
 # Each unfinished upload, with its file. The garbage collector would close an upload's parts in any order.
 _unfinished: dict[Upload | _CompressedUpload, weakref.ref[Writer]] = {}
@@ -71,7 +69,7 @@ class Writer(ObjectWriter):
     def __init__(self, path: str, mode: str, upload: Upload, autocommit: bool, codec: Any = None) -> None:
         super().__init__(path, upload)
         self.path, self.mode, self.autocommit = path, mode, autocommit
-        self._is_aborted = self._is_wrapper_dropped = False
+        self._is_aborted = False
         self._reference = weakref.ref(self, lambda _: None)  # with a callback, it is cleared before any finalizer runs
         if codec:
             self._upload = _CompressedUpload(upload, codec, mode)  # type: ignore[assignment]
@@ -81,20 +79,8 @@ class Writer(ObjectWriter):
         with translated(self.path, is_exclusive=self.mode == "xb"):
             return super().write(data)
 
-    def seekable(self) -> bool:
-        """Let a TextIOWrapper ask for the position, or it would append a second byte-order mark. `seek` still fails."""
-        return self.mode == "ab"
-
-    def _dealloc_warn(self, wrapper: object) -> None:
-        """Note that a wrapper of the module `io` was dropped. It calls this before `close`, and hides any error."""
-        self._is_wrapper_dropped = True
-
-    def close(self) -> None:
-        if self._reference() and not self._is_wrapper_dropped:
-            super().close()
-        elif not self.closed and not self._abandon_if_interrupted():
-            with _logged(self.path):
-                super().close()
+    def _has_caller(self) -> bool:
+        return self._reference() is not None and super()._has_caller()
 
     def _interruption(self) -> BaseException | None:
         """Ignore the exception during which the garbage collector happens to run."""
@@ -128,15 +114,6 @@ class Writer(ObjectWriter):
             finish = partial(_finish_dropped, self._upload, self.path, self.mode)
             self._last_step = _WhenFreed(finish, is_garbage=self._reference() is None)
 
-    def _abandon_if_interrupted(self) -> bool:
-        if cause := self._interruption() or self._watch.uncaught():
-            self._abandon(f"its file was dropped after {type(cause).__name__}, and may be incomplete")
-        return cause is not None
-
-    def _abandon(self, reason: str) -> None:
-        _log.warning("%r was not stored, because %s", self.path, reason)
-        self.abort()
-
 
 class _WhenFreed:
     """Makes a call once it is freed, with whether an exception has caused that."""
@@ -145,7 +122,7 @@ class _WhenFreed:
         self._call, self._is_garbage = call, is_garbage
 
     def __del__(self) -> None:
-        before_next_step(None if self._is_garbage else sys._getframe().f_back, self._call)
+        before_next_call(None if self._is_garbage else sys._getframe().f_back, self._call)
 
 
 def _finish(upload: Upload | _CompressedUpload, path: str, mode: str) -> ObjectInfo:
@@ -159,21 +136,12 @@ def _finish_dropped(upload: Upload | _CompressedUpload, path: str, mode: str, ha
         return
 
     if has_failed:
-        _log.warning("%r was not stored, because its file was dropped by an exception, and may be incomplete", path)
+        report_unstored(path, "its file was dropped by an exception, and may be incomplete")
         _unfinished.pop(upload, None)
         upload.close()
     else:
-        with _logged(path):
+        with reporting(path):
             _finish(upload, path, mode)
-
-
-@contextlib.contextmanager
-def _logged(path: str) -> Iterator[None]:
-    """Log the error of a file that was dropped, because no caller is left to get it."""
-    try:
-        yield
-    except Exception as e:
-        _log.error("%r was not stored, and nobody has closed its file to get the error: %s", path, e)
 
 
 @atexit.register
@@ -195,7 +163,7 @@ def _finish_open_file(reference: weakref.ref[Writer], is_used: bool) -> None:
     if is_used:
         file._abandon("a thread or a library was still writing it when the program ended")
     else:
-        with _logged(file.path):
+        with reporting(file.path):
             file.commit()
         file.abort()
 

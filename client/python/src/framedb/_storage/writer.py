@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 import io
-import logging
 from types import TracebackType
 from typing import Any
 
 from .exception_watch import ExceptionWatch, interrupted
 from .object_values import ObjectInfo, as_bytes
+from .unstored import expect_end, report_unstored, reporting
 from .upload import Upload
-
-_log = logging.getLogger("framedb")
 
 
 class ObjectWriter(io.BufferedIOBase):
@@ -23,9 +21,23 @@ class ObjectWriter(io.BufferedIOBase):
         self.name, self._upload = name, upload
         self.info: ObjectInfo | None = None
         self._watch = ExceptionWatch()
+        self._may_get_text = self._is_wrapper_dropped = False
+        expect_end(upload)
 
     def writable(self) -> bool:
+        self._may_get_text = True
         return True
+
+    def seekable(self) -> bool:
+        """Say yes only to a TextIOWrapper, which asks `writable` first. `seek` always fails.
+
+        That wrapper gets the byte-order mark right only for a seekable file. A muxer that got a yes would seek.
+        """
+        may_get_text, self._may_get_text = self._may_get_text, False
+        return may_get_text
+
+    def seek(self, offset: int, whence: int = io.SEEK_SET) -> int:
+        raise io.UnsupportedOperation(f"{self.name} cannot seek while it is written: write a local file, and put that")
 
     def tell(self) -> int:
         return self._upload.size
@@ -44,16 +56,38 @@ class ObjectWriter(io.BufferedIOBase):
         """Store the object. After a failed write, or during an exception, store nothing and raise an error."""
         if self.closed:
             return
-        if cause := self._interruption():
-            self.abort()
-            raise interrupted(self.name, cause) from cause
 
-        super().close()
-        self._store()
+        if self._has_caller():
+            if cause := self._interruption():
+                self.abort()
+                raise interrupted(self.name, cause) from cause
+            super().close()
+            self._store()
+        elif not self._abandon_if_interrupted():
+            with reporting(self.name):
+                super().close()
+                self._store()
+
+    def _dealloc_warn(self, wrapper: object) -> None:
+        """Note that a wrapper of the module `io` was dropped. It calls this before `close`, and hides any error."""
+        self._is_wrapper_dropped = True
+
+    def _has_caller(self) -> bool:
+        """Report whether the program would get an error of `close`."""
+        return not self._is_wrapper_dropped
 
     def _interruption(self) -> BaseException | None:
         """Return the exception that has cut the file short."""
         return self._watch.passing()
+
+    def _abandon_if_interrupted(self) -> bool:
+        if cause := self._interruption() or self._watch.uncaught():
+            self._abandon(f"its file was dropped after {type(cause).__name__}, and may be incomplete: close it first")
+        return cause is not None
+
+    def _abandon(self, reason: str) -> None:
+        report_unstored(self.name, reason)
+        self.abort()
 
     def _store(self) -> None:
         self.info = self._upload.finish()
@@ -74,5 +108,5 @@ class ObjectWriter(io.BufferedIOBase):
     def __del__(self) -> None:
         """Abort, where other files close: the program may have dropped the file halfway."""
         if not self._upload.is_over:
-            _log.warning("%r was not stored, because its file was not closed: use it in a `with` statement", self.name)
+            report_unstored(self.name, "its file was not closed: use it in a `with` statement, or call its abort()")
         self.abort()
