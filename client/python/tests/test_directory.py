@@ -269,7 +269,7 @@ def test_directory_gets_no_export_as_an_input_in_silence(caplog: pytest.LogCaptu
         job = db.job("./pets", "kinds", exclude="out")
         job.run(framedb.JobItem.text)
         assert [job.export(path) for path in ("pets.csv", "pets/out/a.csv", "pets/out/")] == [1, 1, 1]
-        db.job("./pets", "kinds", exclude="*.jsonl").export("pets/kinds.jsonl")
+        db.job("./pets", "kinds", exclude="*.jsonl").export("pets/kinds.jsonl", partial=True)
         assert "for an input" not in caplog.text
 
         job.export("pets/kinds.csv")

@@ -151,8 +151,11 @@ def test_raw_file_gives_no_thumbnail(name: str) -> None:
 
 
 def test_tiff_gives_its_first_page_unless_that_is_a_thumbnail() -> None:
-    pyramid, pages = tiff({"subifds": 1}, {"subfiletype": 1}, (64, 16)), tiff({}, {})
-    assert [item_of(data).image().size for data in (pyramid, pages)] == [(64, 64), (16, 16)]
+    pyramid = tiff({"subifds": 1}, {"subfiletype": 1}, (64, 16))
+    assert item_of(pyramid).image().size == (64, 64)
+
+    with pytest.raises(framedb.InvalidArgumentError, match="several pages"):
+        item_of(tiff({}, {})).image()
 
     with pytest.raises(framedb.InvalidArgumentError, match=r"first page is a thumbnail.*tifffile"):
         item_of(tiff({"subfiletype": 1}, {})).image()

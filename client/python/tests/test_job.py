@@ -211,3 +211,19 @@ def test_table_warns_of_objects_without_a_result(folder: Folder, caplog: pytest.
     folder.put({"late": b""})
     assert len(folder.job.table()) == 2
     assert "lacks objects that are left or have failed (1)" in caplog.text
+
+
+def test_table_of_an_unfinished_job_needs_partial(db: framedb.FrameDB, folder: Folder, tmp_path: Path) -> None:
+    def count(item: framedb.JobItem) -> int:
+        return len(item.text())
+
+    folder.put({"a": b"1", "b": b"2", "c": b"\xff"})
+    reader = db.job(folder.path, folder.name)
+    folder.job.run(count, limit=1, errors="warn")
+    for read in (folder.job.table, lambda: reader.export(tmp_path / "a.csv")):
+        with pytest.raises(framedb.ConflictError, match=r"unfinished.*partial=True"):
+            read()
+    assert (len(reader.table(partial=True)), list(tmp_path.iterdir())) == (1, [])
+
+    folder.job.run(count, errors="warn")
+    assert len(reader.table()) == 2

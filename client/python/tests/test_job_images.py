@@ -1,4 +1,4 @@
-"""A job's function gets an image as a viewer shows it, or a warning."""
+"""A job's function gets an image as a viewer shows it, or an error."""
 
 from __future__ import annotations
 
@@ -155,17 +155,27 @@ def hdr_png() -> bytes:
 
 
 SEVERAL = {"save_all": True, "append_images": [PHOTO.rotate(180)], "duration": 100}
-CAVEATS = [
-    ("native=True", saved(Image.fromarray(DEEP[:, :, 0] >> 4), "PNG")),
-    ("native=True", rgb_tiff(DEEP >> 4)),
+REFUSED = [
     ("several pages", saved(PHOTO.copy(), "TIFF", **SEVERAL)),
     *(("animated", saved(PHOTO.copy(), format, **SEVERAL)) for format in ("WEBP", "GIF", "PNG")),
     ("HDR", HEIC.replace(b"nclx\0\1\0\x0d", b"nclx\0\x09\0\x12")),
     ("HDR", hdr_png()),
+    ("HDR", saved(PHOTO, "JPEG", comment=b"colrnclx\0\x09\0\x10")),
+]
+CAVEATS = [
+    ("native=True", saved(Image.fromarray(DEEP[:, :, 0] >> 4), "PNG")),
+    ("native=True", rgb_tiff(DEEP >> 4)),
     ("", saved(PHOTO, "JPEG", comment=b"colrnclx\0\x09\0\x10 \0\0tmap")),  # the marks of a gain map
     *(("", saved(PHOTO, format)) for format in ("JPEG", "WEBP", "GIF", "PNG", "TIFF")),
     *(("", data) for data in (HEIC, rgb_tiff(DEEP), tiff({}, {"subfiletype": 1}, (64, 16)))),
 ]
+
+
+@pytest.mark.parametrize(("words", "data"), REFUSED, ids=[words for words, _ in REFUSED])
+def test_image_refuses_a_file_that_it_would_not_give_whole(words: str, data: bytes) -> None:
+    for read in (item_of(data).image, item_of(data).numpy):
+        with pytest.raises(framedb.InvalidArgumentError, match=words):
+            read()
 
 
 @pytest.mark.parametrize(("words", "data"), CAVEATS, ids=[words for words, _ in CAVEATS])
@@ -178,12 +188,12 @@ def test_image_warns_of_what_it_loses(words: str, data: bytes, caplog: pytest.Lo
 def test_image_warning_comes_once_in_each_run(
     db: framedb.FrameDB, folder: Folder, caplog: pytest.LogCaptureFixture
 ) -> None:
-    folder.put({f"{n}.{format}": saved(PHOTO.copy(), format, **SEVERAL) for n in "ab" for format in ("tiff", "webp")})
+    folder.put({f"{n}.tiff": rgb_tiff(DEEP >> 4) for n in "ab"})
     for version in (1, 2):
         job = db.job(folder.path, folder.name, fps=0, version=version)
         job.run(lambda frame: {"n": frame.number})
-        assert job.table()["n"].to_pylist() == [0] * 4
-        assert (caplog.text.count("several pages"), caplog.text.count("animated")) == (version, version)
+        assert job.table()["n"].to_pylist() == [0] * 2
+        assert caplog.text.count("is dark in 8 bits") == version
 
 
 @pytest.mark.parametrize("mode", ["RGB", "L"])

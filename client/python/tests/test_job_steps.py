@@ -95,7 +95,7 @@ def test_later_step_says_what_earlier_ones_lack(
     note = f"earlier steps have no result for 2 objects (1 left, 1 failed): see framedb job status jobs {folder.name}"
     with caplog.at_level(logging.WARNING, "framedb"):
         counts = second.run(count_words)
-        assert second.table()["first_key"].to_pylist() == [f"{folder.name}/good"]
+        assert second.table(partial=True)["first_key"].to_pylist() == [f"{folder.name}/good"]
 
     assert repr(counts) == "JobCounts(done=1, left=0, failed=0, stored=1, earlier_left=1, earlier_failed=1)"
     assert caplog.messages.count(f"job {second.name}: {note}") == 2

@@ -171,10 +171,11 @@ def test_prune_keeps_the_rows_whose_other_columns_have_changed(table: Table) -> 
 
 
 @pytest.mark.parametrize("ask", [lambda row: row.get("title", ""), lambda row: "title" in row])
-def test_fields_warn_once_of_a_hidden_column_that_the_function_asks_for(table: Table, ask: Any, caplog: Any) -> None:
+def test_fields_fail_a_row_whose_function_asks_for_a_hidden_column(table: Table, ask: Any) -> None:
     table.put("ab", title="xy", id="12")
-    table.job(fields=["text"]).run(lambda row: [ask(row), row.get("absent")])
-    assert caplog.text.count("asks for the columns ['title']") == 1
+    with pytest.raises(framedb.JobFailedError, match=r"asks for the columns \['title'\]"):
+        table.job(fields=["text"]).run(lambda row: [ask(row), row.get("absent")])
+    assert list(table.job(fields=["text"]).results()) == []
 
 
 @pytest.mark.parametrize("rows", [2, 3], ids=["unchanged", "edited"])
@@ -187,7 +188,7 @@ def test_fields_warn_once_of_kept_answers_that_have_seen_a_hidden_column(
 ) -> None:
     for count, fields in (2, None), (rows, ["text", "url"]):
         table.put(range(count), title=range(count), id=range(count), url=range(count))
-        table.job(fields=fields).run(lambda row: [row.get(name) for name in read])
+        table.job(fields=fields).run(lambda row: [row.get(name) for name in read], errors="warn")
     assert re.findall(r"have read the columns (\[.*\])", caplog.text) == named
 
 

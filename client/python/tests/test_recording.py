@@ -221,5 +221,7 @@ def test_readers_fail_if_a_silent_instance_may_hold_more(recorder: Agent, record
         for read in (recording.mp4, recording.frames):
             with pytest.raises(framedb.UnavailableError, match="silent did not answer"):
                 list(read(start - 60, start + 2))
+        with pytest.raises(framedb.UnavailableError, match="silent did not answer"):
+            recording.job("count", fps=1).table()
     finally:
         recorder.run("storage", "remove", "silent")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import csv
 import io
 import random
+import re
 from typing import Any
 
 import pandas as pd
@@ -30,7 +31,7 @@ def table(names: list[str], *rows: Any) -> list[dict[str, str]]:
 UNMERGED = table(["id", "prompt"], ("1", '"open'), ("2", "plain"), ("3", 'nail of 5"'), ("4", "last"))
 NUMBERED = ["column_1", "column_2"]
 
-# A file, the number of its rows without options, its warning, and the options that give the right rows.
+# A file, the number of its rows as guessed, the doubt, and the options that give the right rows.
 DOUBTS = {
     "merged.tsv": (STRAY, 2, "line 2 joins", {"quoting": False}, UNMERGED),
     "merged.csv": (STRAY.replace("\t", ","), 2, "line 2 joins", {"quoting": False}, UNMERGED),
@@ -53,11 +54,14 @@ DOUBTS = {
 
 
 @pytest.mark.parametrize("name", DOUBTS)
-def test_doubt_gets_a_warning_until_an_option_settles_it(name: str) -> None:
-    data, count, warning, options, rows = DOUBTS[name]
-    assert len(read(name, data, warnings := [])) == count
-    assert any(warning in text and OPTIONS in text for text in warnings), warnings
-    assert (read(name, data, warnings := [], **options), warnings) == (rows, [])
+def test_doubt_is_refused_until_an_option_settles_it(name: str) -> None:
+    data, count, words, options, rows = DOUBTS[name]
+    assert len(read(name, data, doubts := [])) == count
+    assert any(words in text for text in doubts), doubts
+
+    with pytest.raises(framedb.InvalidArgumentError, match=re.escape(OPTIONS)):
+        read(name, data, guesses=False)
+    assert read(name, data, guesses=False, **options) == rows
 
 
 def test_doubt_spares_a_text_of_two_lines() -> None:
@@ -99,10 +103,33 @@ def test_encoding_is_not_guessed_for_a_file(encoding: str) -> None:
     assert read("a.csv", data, encoding=encoding) == [{"imię": "Paweł"}]
 
 
-def test_encoding_applies_to_each_text_without_a_mark() -> None:
-    for name, text in {"a.csv": "a\n表", "a.jsonl": '{"a": "表"}', "a.json": '[{"a": "表"}]'}.items():
-        for encoding in "cp932", "utf-8-sig", "utf-16":
-            assert read(name, text.encode(encoding), encoding="cp932") == [{"a": "表"}]
+TEXTS = {"a.csv": "a\n表", "a.jsonl": '{"a": "表"}', "a.json": '[{"a": "表"}]'}
+
+
+@pytest.mark.parametrize("name", TEXTS)
+def test_encoding_applies_to_each_text_format(name: str) -> None:
+    assert read(name, TEXTS[name].encode("cp932"), encoding="cp932") == [{"a": "表"}]
+
+
+@pytest.mark.parametrize("name", TEXTS)
+@pytest.mark.parametrize(
+    ("written", "fitting", "others"),
+    [
+        ("utf-8", ["UTF8", "utf-8-sig"], ["cp932", "utf-16"]),
+        ("utf-16-le", ["utf-16", "utf-16-le"], ["utf-16-be", "utf-8", "utf-32", "cp1252"]),
+        ("utf-16-be", ["utf-16", "utf-16-be"], ["utf-16-le"]),
+        ("utf-32-le", ["utf-32", "utf-32-le"], ["utf-16-le"]),
+    ],
+)
+def test_encoding_is_refused_if_the_mark_contradicts_it(
+    name: str, written: str, fitting: list[str], others: list[str]
+) -> None:
+    data = ("\ufeff" + TEXTS[name]).encode(written)
+    for encoding in fitting:
+        assert read(name, data, encoding=encoding) == [{"a": "表"}]
+    for encoding in others:
+        with pytest.raises(framedb.InvalidArgumentError, match=f"mark of {written}, but the encoding '{encoding}'"):
+            read(name, data, encoding=encoding)
 
 
 def test_option_fails_a_row_that_a_guess_would_take() -> None:
@@ -142,13 +169,15 @@ def test_options_have_a_lasting_text() -> None:
         RowOptions.of({"format": "lines", "header": True})
 
 
-def test_option_costs_only_the_rows_that_it_changes(
-    db: framedb.FrameDB, folder: Folder, caplog: pytest.LogCaptureFixture
-) -> None:
+def test_option_costs_only_the_rows_that_it_changes(db: framedb.FrameDB, folder: Folder) -> None:
     folder.put({"a.tsv": 2 * STRAY.encode()})
-    assert calls_of(db.job(folder.path, folder.name, rows=True)) == 2 * ["open\n2\tplain\n3\tnail of 5", "last"]
+    with pytest.raises(framedb.JobFailedError, match="a quote in line 2 joins"):
+        db.job(folder.path, folder.name, rows=True).run(pytest.fail)
+
+    job = db.job(folder.path, folder.name, rows={"quoting": True})
+    assert calls_of(job) == 2 * ["open\n2\tplain\n3\tnail of 5", "last"]
 
     job = db.job(folder.path, folder.name, rows={"quoting": False})
     assert calls_of(job) == 2 * ['"open', "plain", 'nail of 5"']
-    assert (answers(job), caplog.text.count(OPTIONS)) == (2 * [row["prompt"] for row in UNMERGED], 1)
+    assert answers(job) == 2 * [row["prompt"] for row in UNMERGED]
     assert job.table(inputs=True)["id"].to_pylist() == [*"1234", "id", *"1234"]  # the second header has a number

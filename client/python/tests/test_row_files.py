@@ -28,13 +28,14 @@ JSONL = "".join(json.dumps(row, ensure_ascii=False) + "\n" for row in ROWS)
 
 
 def numbered(
-    name: str, data: bytes | str, warnings: list[str] | None = None, **options: Any
+    name: str, data: bytes | str, warnings: list[str] | None = None, guesses: bool = True, **options: Any
 ) -> list[tuple[int, lines.Record]]:
     data = data.encode() if isinstance(data, str) else data
     fields = {"key": name, "size": len(data), "bucket": "b", "checksum": "", "inline": True}
     item = framedb.JobItem(None, fields, data)  # type: ignore[arg-type]
     try:
-        return list(read_records(item, ([] if warnings is None else warnings).append, RowOptions.of(options)))
+        warn = ([] if warnings is None else warnings).append
+        return list(read_records(item, warn, RowOptions.of(options), guesses=guesses))
     finally:
         item._release()
 

@@ -103,6 +103,11 @@ class _Layout:
     rows: Sequence[list[str]] = ()
     """Those of the sample, from the header on."""
 
+    def has_many_short_rows(self) -> bool:
+        """Rows with too many cells do not count, because each of them fails by itself."""
+        body = self.rows[1:]
+        return bool(body) and sum(len(row) >= self.width for row in body) / len(body) <= _GOOD_AGREEMENT
+
 
 def _layout_with(delimiter: str, sample: list[str], dialect: Dialect) -> _Layout:
     rows, lines = [], iter(sample)
@@ -196,7 +201,7 @@ class DelimitedReader:
         self._may_be_unquoted = dialect.quoting is None and (self._is_tsv or layout.delimiter == "\t")
 
         is_guess = dialect.delimiter is None and len(delimiters) > 1 and layout.width > 1
-        if is_guess and (layout.delimiter == "|" or layout.agreement <= _GOOD_AGREEMENT):
+        if is_guess and (layout.delimiter == "|" or layout.has_many_short_rows()):
             advice = '"delimiter": "" reads one column, and a character splits at that'
             self._warn(doubt(f"its rows are split at {layout.delimiter!r}, which may be a part of their text", advice))
         return layout

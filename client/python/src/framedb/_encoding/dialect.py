@@ -1,6 +1,6 @@
 """How a program says that its tables are written, and what makes a reader doubt its own guess.
 
-A doubt changes no field, because saved answers are found by their fields. It only gives a warning.
+A doubt changes no field, because saved answers are found by their fields. A job refuses a table that raises one.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ class Dialect(NamedTuple):
 
 
 def doubt(guess: str, advice: str) -> str:
-    """Word a warning."""
+    """Word a guess, with the option that settles it."""
     return f"{guess}. The job's {_OPTIONS} settles that: {advice}"
 
 

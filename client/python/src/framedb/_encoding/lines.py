@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import codecs
 import io
 import re
 import zlib
@@ -11,6 +10,7 @@ from collections.abc import Iterator
 from typing import IO, Any, NamedTuple
 
 from .._errors import InvalidArgumentError
+from .marks import encoding_of_mark
 
 MAX_ROW = 16 << 20  # characters, or bytes in Parquet
 TOO_LARGE = f"it is larger than the {MAX_ROW >> 20} MiB that a row may have"
@@ -19,14 +19,6 @@ UNDECODED = 'it is not UTF-8, or not in the given encoding: name its own, as in 
 FENCE = re.compile(r"```\w*\n?")  # the first and the last line of a table that was copied from a chat
 
 _MAX_SKIPPED = 8 * MAX_ROW  # characters of lines that are too long; a small compressed file may hold terabytes
-
-# The mark of UTF-32 begins with that of UTF-16.
-_MARKS = (
-    (codecs.BOM_UTF32_LE, "utf-32"),
-    (codecs.BOM_UTF32_BE, "utf-32"),
-    (codecs.BOM_UTF16_LE, "utf-16"),
-    (codecs.BOM_UTF16_BE, "utf-16"),
-)
 
 
 class Record(NamedTuple):
@@ -49,12 +41,9 @@ class MalformedError(Exception):
 
 
 def _encoding_of(head: bytes, given: str | None) -> str:
-    """Prefer a mark to the given encoding, which applies to all files of a job. Raises InvalidArgumentError."""
-    for mark, name in _MARKS:
-        if head.startswith(mark):
-            return name
-    if head.startswith(codecs.BOM_UTF8):
-        return "utf-8-sig"
+    """Return the given encoding, else that of a byte-order mark, else UTF-8. Raises InvalidArgumentError."""
+    if marked := encoding_of_mark(head, given):
+        return marked
 
     wide = _unmarked_utf16(head)
     if given and not given.startswith("utf-8"):

@@ -15,11 +15,10 @@ from .imagefiles import AVIF, HEIC, kind_of
 from .pixels import from_pillow, on_white, to_bgr, upright
 from .tiff import Tiff
 
-# What a function does not get of a file, and how to read that.
+# What a function cannot get of a file, and how to read that.
 _DIM = "uses only a small part of its 16 bits, so it is dark in 8 bits: scale item.numpy(native=True) yourself"
-_PAGES = "has several pages, and only the first is read: PIL.ImageSequence or tifffile reads all from item.open()"
-_ANIMATED = "is animated, and only its first frame is read: PIL.ImageSequence reads all from item.open()"
-_HDR = "is HDR, and is read with wrong colors: convert item.path to SDR, as with ffmpeg's filters zscale and tonemap"
+_ALL_IMAGES = "read them all with PIL.ImageSequence on item.open(), or only the first with PIL.Image.open"
+_TO_SDR = "convert item.path to SDR, as with ffmpeg's filters zscale and tonemap, or take item.numpy(native=True)"
 _SCALE = "read them with item.numpy(native=True) in a job without fps, and scale them yourself"
 _UNSAFE = "is HEIC, and a crafted file can attack its decoder, libheif {}: pip install --upgrade 'pillow-heif>=1.7'"
 
@@ -55,9 +54,9 @@ def decode_photo(data: memoryview, format: str, width: int, height: int, native:
         return picture
 
     header = probe(data)
-    _warn_of_further_images(data, format, warn)
-    if not native:
-        _warn_of_hdr(data, header, warn)
+    _refuse_further_images(data, format)
+    if not native and _is_hdr(data, header):
+        raise InvalidArgumentError("it is HDR, and would get wrong colors", remedy=_TO_SDR)
     if is_plain:
         return picture
 
@@ -121,11 +120,11 @@ def _with_hidden_alpha(picture: Any, data: memoryview, header: Header | None) ->
     return np.dstack([picture, whole[:, :, 3].astype(np.uint16) * 257])  # Pillow has only 8 bits of the colors
 
 
-def _warn_of_further_images(data: memoryview, format: str, warn: Warn) -> None:
+def _refuse_further_images(data: memoryview, format: str) -> None:
     if format == "unknown" and kind_of(data) == "TIFF" and Tiff(data).has_further_page():
-        warn(_PAGES)
-    elif _is_animated(data, format):
-        warn(_ANIMATED)
+        raise InvalidArgumentError("it has several pages, so it is not one image", remedy=_ALL_IMAGES)
+    if _is_animated(data, format):
+        raise InvalidArgumentError("it is animated, so it is not one image", remedy=_ALL_IMAGES)
 
 
 def _is_animated(data: memoryview, format: str) -> bool:
@@ -138,18 +137,17 @@ def _is_animated(data: memoryview, format: str) -> bool:
     return bytes(data[4:12]) == b"ftypavis"
 
 
-def _warn_of_hdr(data: bytes | memoryview, header: Header | None, warn: Warn) -> None:
+def _is_hdr(data: bytes | memoryview, header: Header | None) -> bool:
     head = bytes(data[: header.start if header and header.start else _HEAD])
 
     # With a gain map, the main image is SDR, and the mark belongs to another.
-    if any(mark.search(head) for mark in _HDR_MARKS) and b"\0\0tmap" not in head:
-        warn(_HDR)
+    return any(mark.search(head) for mark in _HDR_MARKS) and b"\0\0tmap" not in head
 
 
-def jpeg_image(data: bytes, at_least: int | None, warn: Warn) -> Any:
+def jpeg_image(data: bytes, at_least: int | None) -> Any:
     """Return a usual JPEG as an upright RGB image of PIL, without an array. None leaves a file to `decode_photo`."""
     pillow, header = required("PIL.Image"), probe(data)
-    if not header or header.format != "jpeg" or not is_whole(data, header):
+    if not header or header.format != "jpeg" or not is_whole(data, header) or _is_hdr(data, header):
         return None
 
     try:
@@ -166,7 +164,6 @@ def jpeg_image(data: bytes, at_least: int | None, warn: Warn) -> Any:
     except (OSError, ValueError, SyntaxError):
         return None
 
-    _warn_of_hdr(data, header, warn)
     image.info = {}  # with its EXIF data, a library would turn it again
     return image if image.mode == "RGB" else image.convert("RGB")
 

@@ -80,6 +80,7 @@ class FrameJob(Job):
             counts: JobCounts = Job.run(job, function, **options)
         finally:
             self._last_run, self._done_after_trial = job._last_run, job._done_after_trial
+            self._has_finished = job._has_finished
         return counts
 
     def sample(self, n: int = 10) -> list[JobFrame]:  # type: ignore[override]
@@ -159,7 +160,7 @@ class RecordingJob:
         It looks for gaps once a segment is a minute old. `follow` serves one bucket or set, so restart the workers if
         the recording moves. A narrow token needs the camera and the bucket, and for `fill` also the stage's source.
         """
-        jobs, current = self._jobs(start, end, keep_ms=self._keep_ms, fill=bool(fill))
+        jobs, current = self._jobs(start, end, bool(follow), keep_ms=self._keep_ms, fill=bool(fill))
         followed = [job for job in jobs if job.bucket in current] or jobs[-1:]
         if follow and len(followed) > 1:
             names = " and ".join(job.bucket for job in followed)
@@ -281,24 +282,29 @@ class RecordingJob:
         if len(errors) == len(jobs):
             raise errors[0]
 
-    def _jobs(self, start: When, end: When, **fields: Any) -> tuple[list[_BucketJob], list[str]]:
+    def _jobs(self, start: When, end: When, follows: bool = False, **fields: Any) -> tuple[list[_BucketJob], list[str]]:
         """Return the job of each bucket, and the buckets into which the cameras are recorded now."""
         route = path("recordings", self.cameras, "jobs")
         places = self._client.request("GET", route, query=period_query(start, end)).json()
 
         fields |= {"cameras": self.cameras} | {name: places[name] for name in ("from", "to") if name in places}
         jobs = []
-        for bucket in [self._bucket] if self._bucket else self._buckets(places):
+        for bucket in [self._bucket] if self._bucket else self._buckets(places, follows):
             job = copy.copy(self._model)
             job.bucket, job._path, job._fields = bucket, path("jobs", bucket, self.name), fields
             jobs.append(job)
         return jobs, places.get("current", [])
 
-    def _buckets(self, places: Message) -> list[str]:
+    def _buckets(self, places: Message, follows: bool) -> list[str]:
+        unreachable = places.get("unreachable", ())
+        if unreachable and not (follows and places["buckets"]):  # a run that follows never claims to be complete
+            message = f"{unreachable[0]} did not answer, and may hold a part of the recording of {self.cameras}"
+            raise UnavailableError(message, remedy="try again later, or name the one bucket that you want with bucket=")
+
         if places["buckets"]:
             for name in places.get("others", ()):
                 _log.warning("job %s leaves out what is recorded in %s, which is not a bucket", self.name, name)
-            for name in places.get("unreachable", ()):
+            for name in unreachable:
                 _log.warning("job %s: %s did not answer, and may hold more of the recording", self.name, name)
             return list(places["buckets"])
 
@@ -310,8 +316,6 @@ class RecordingJob:
                 f"or send it through a stage with `framedb recording replay SOURCE{flag}`"
             )
             raise ConflictError(message, remedy=remedy)
-        if unreachable := places.get("unreachable"):
-            raise UnavailableError(f"no recording of {self.cameras} was found, but {unreachable[0]} did not answer")
         remedy = f"start one with `framedb recording start SOURCE --to BUCKET{flag}`"
         raise NotFoundError(f"{self.cameras} has no recording", remedy=remedy)
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import codecs
 import contextlib
 import copy
 import io
@@ -10,6 +9,7 @@ from collections.abc import Generator, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, BinaryIO
 
 from .._encoding.formats import identify
+from .._encoding.marks import encoding_of_mark
 from .._errors import ConflictError, Error, UnavailableError
 from .._storage.objects import Objects
 from .._transport.client import Client
@@ -24,15 +24,6 @@ if TYPE_CHECKING:
 
 _MAX_SIDE = 65535  # of a JPEG
 _MAX_SMALL = 128 << 10  # bytes; only a linked file comes with its item if it has more
-
-# The mark of UTF-32 begins with that of UTF-16.
-_MARKS = (
-    (codecs.BOM_UTF8, "utf-8-sig"),
-    (codecs.BOM_UTF32_LE, "utf-32"),
-    (codecs.BOM_UTF32_BE, "utf-32"),
-    (codecs.BOM_UTF16_LE, "utf-16"),
-    (codecs.BOM_UTF16_BE, "utf-16"),
-)
 
 
 class _WatchedObjects(Objects):
@@ -138,12 +129,11 @@ class JobItem:
         """Return the object as a text. The arguments are those of `bytes.decode`.
 
         Without an encoding, it is UTF-8, or what its byte-order mark says. That mark is dropped.
+        Raises InvalidArgumentError if the mark contradicts the given encoding.
         """
         data = self.read()
-        if encoding is None:
-            encoding = next((name for mark, name in _MARKS if data.startswith(mark)), "utf-8")
         with Decoding(self):
-            return data.decode(encoding, errors)
+            return data.decode(encoding_of_mark(data, encoding) or encoding or "utf-8", errors)
 
     def numpy(self, *, native: bool = False) -> NDArray[Any]:
         """Return a picture as `Frame.numpy` does: height x width x 3, upright, BGR. An .npy file gives its array.
@@ -182,7 +172,7 @@ class JobItem:
             at_least = whole_number("at_least", at_least, 1, _MAX_SIDE)
 
         data = self.read()
-        return jpeg_image(data, at_least, self._warn) or to_image(self._decode(memoryview(data), native=False))
+        return jpeg_image(data, at_least) or to_image(self._decode(memoryview(data), native=False))
 
     def _warn(self, caveat: str) -> None:
         warn_once(self.bucket, self.key, caveat)

@@ -212,6 +212,7 @@ class Job:
     _earlier_step: Job | None = None
     _done_after_trial = 0
     _last_run: LastRun | None = None
+    _has_finished = False  # by this handle's last run. Objects that arrive later do not undo that
     _has_version = _has_parts = False
     _s3: S3Source | None = None
     _first_step: Job | None = None  # of a later step
@@ -505,6 +506,7 @@ class Job:
             JobCounts, end.get("progress") or {}, stored=end.get("stored", 0), restored=end.get("restored", 0)
         )
         self._done_after_trial = counts.done if limit else 0
+        self._has_finished = not (shard or counts.left or counts.earlier_left)
         self._last_run = None
         if self.directory and counts.done and not self._s3:
             self._note_run(counts, time.monotonic() - began, shard[1] if shard else 1)
@@ -678,7 +680,8 @@ class Job:
         A job on another job's results also has `first_key`, the key of the object with which that chain began.
 
         For a set of buckets, the column `bucket` names the member, and a field `bucket` is named `result_bucket`.
-        It logs a warning if objects are left or have failed.
+        It raises ConflictError if objects are left, unless `partial` is true or this handle has run the job to its end.
+        It logs a warning for any object that the table lacks.
 
         With rows, `inputs=True` gives every input row in its order: its own columns, those of its answer, and then
         `key` and `row`. A row without an answer has empty cells there, and a failed one has its cause in `error`.
@@ -688,7 +691,7 @@ class Job:
         if _wants_inputs(inputs):
             return table_of(self._input_rows(Reading(missing_inputs=missing_inputs), columns))
 
-        results = self._read_results(Reading(partial, missing_inputs))
+        results = self._read_results(Reading(partial, missing_inputs, needs_all=not partial))
         return join(results, self._existing_bucket(), columns, files=bool(self.directory))
 
     def export(
@@ -714,8 +717,8 @@ class Job:
         temporary file beside the target.
 
         Memory does not grow with the results. Missing directories are created, and the file is replaced when it is
-        complete. It logs a warning if objects are left or have failed. If there is no row then, an existing file stays,
-        and it raises ConflictError.
+        complete. Objects that are left or have failed count as in `table`. If there is no row then, an existing file
+        stays, and it raises ConflictError.
 
         A path that ends with a slash gets a file for each result, such as `masks/2026/a.jpg.png`, and their number is
         returned. It deletes nothing. Raises InvalidArgumentError for a file that would be an input of the job.
@@ -741,6 +744,8 @@ class Job:
         reading = Reading(partial, missing_inputs)
         if _wants_inputs(inputs):
             return export.write_inputs(path, self._input_rows(reading, columns, flatten), reading, escape_formulas)
+
+        reading.needs_all = not partial
         return export.write(path, columns, reading, flatten, escape_formulas)
 
     def _input_rows(self, reading: Reading, columns: Sequence[str] | None, flatten: bool = False) -> ResultRows:
@@ -894,6 +899,9 @@ class Job:
 
         counts = counts if "left" in counts else self._request("GET", "")
         reading.is_incomplete |= any(map(counts.get, ("left", "failed", "earlier_left", "earlier_failed")))
+        if reading.needs_all and not self._has_finished:
+            self._check_finished(counts)
+
         warn_of_earlier_steps(self.name, counts, self._status_command_for_any())
         if missing := counts["left"] + counts["failed"]:
             note = "the table of job %s lacks objects that are left or have failed (%d): see %s"
@@ -902,6 +910,15 @@ class Job:
             elif self._has_parts:
                 note += "; it has their good parts" if reading.partial else "; partial=True adds their good parts"
             _log.warning(note, self.name, missing, self._status_command())
+
+    def _check_finished(self, counts: Message) -> None:
+        """Raise ConflictError if objects are left. A stream of results counts the failed ones as left too."""
+        missing = counts["left"] + counts["failed"]
+        left = max(missing - self._request("GET", "")["failed"], 0) if missing else 0
+
+        if left := left + counts.get("earlier_left", 0):
+            message = f"job {self.name} is unfinished, so its table would lack objects ({left})"
+            raise ConflictError(message, remedy="run it to its end, or give partial=True for the results so far")
 
     def _with_gone(self, results: Generator[Any, None, Message]) -> Generator[Result, None, Message]:
         if not (checkpoints := self._checkpoints()):

@@ -46,7 +46,7 @@ class Chain:
 
         results = [f"results/{steps[-1]}{suffix}/{source._stored_key}" for suffix in (".partial", "")]
         numbering = Numbering(item, results)
-        records = read_records(source, lambda _: None, self._options)  # the first step has warned
+        records = read_records(source, lambda _: None, self._options, guesses=True)  # the first step has accepted it
 
         with contextlib.closing(records):
             for number, record in records:

@@ -35,14 +35,21 @@ _VALUES = (forms.JSON, forms.JSON5, forms.NPZ, forms.NOTHING)
 _MAX_BATCH = 1024  # rows of Parquet that are Python's objects at the same time
 _MAX_UNPACKED = 4 * MAX_ROW  # bytes that the dictionaries of Parquet may add to a batch
 
+_Note = Callable[[str], None]
+
 
 def read_records(
     item: JobItem,
-    warn: Callable[[str], None],
+    warn: _Note,
     options: RowOptions = NO_OPTIONS,
     note_skipped: Callable[[int, Record], None] | None = None,
+    *,
+    guesses: bool = False,
 ) -> Generator[tuple[int, Record], None, None]:
-    """Yield the place and the record of each row. Raises Error where the rest of the object cannot be read."""
+    """Yield the place and the record of each row. Raises Error where the rest of the object cannot be read.
+
+    That is also where a delimiter, a header or a quote is in doubt. With `guesses`, the doubt goes to `warn` instead.
+    """
     form = forms.form_of(item.content_type)
 
     with item._open_file() as file:
@@ -54,7 +61,7 @@ def read_records(
             elif form in _VALUES and "job-input" in item.meta:
                 yield from enumerate(_of_result(item.value()))
             else:
-                for number, record in enumerate(_of_file(item, file, warn, options)):
+                for number, record in enumerate(_of_file(item, file, warn, warn if guesses else _refuse, options)):
                     if type(record) is not SkippedRecord:
                         yield number, record
                     elif note_skipped:
@@ -63,6 +70,10 @@ def read_records(
             raise
         except ValueError as e:
             raise InvalidArgumentError(f"it is not what its content type {item.content_type!r} says: {e}") from e
+
+
+def _refuse(doubt: str) -> None:
+    raise InvalidArgumentError(f"it is not clear how the table is written: {doubt}")
 
 
 def _of_answers(lines: Iterable[bytes]) -> Iterator[tuple[int, Record]]:
@@ -87,7 +98,7 @@ def _of_line(form: str, line: bytes) -> Record:
     return Record({name: value[name] for name in ("origin", "time", "position") if name in value} | value["meta"])
 
 
-def _of_file(item: JobItem, file: IO[bytes], warn: Callable[[str], None], options: RowOptions) -> Iterator[Record]:
+def _of_file(item: JobItem, file: IO[bytes], warn: _Note, doubt: _Note, options: RowOptions) -> Iterator[Record]:
     head = _head_of(file)
     if head:
         refuse_placeholder(head)
@@ -97,13 +108,14 @@ def _of_file(item: JobItem, file: IO[bytes], warn: Callable[[str], None], option
     elif head.startswith((ARROW_FILE, ARROW_STREAM)):
         yield from read_arrow(item.unguarded_path, head)
     elif head.startswith(_ZIP):
-        yield from read_sheet(file, options.sheet, options.header, warn)
+        yield from read_sheet(file, options.sheet, options.header, doubt)
     else:
         file, head = _as_text(file, head)
         with contextlib.closing(Lines(file, head, options.encoding)) as lines:
-            yield from (
-                read_plain_lines(lines) if options.format else _of_text(item, lines, head, options.dialect(), warn)
-            )
+            if options.format:
+                yield from read_plain_lines(lines)
+            else:
+                yield from _of_text(item, lines, head, options.dialect(), warn, doubt)
 
 
 def _as_text(file: IO[bytes], head: bytes) -> tuple[IO[bytes], bytes]:
@@ -120,15 +132,13 @@ def _as_text(file: IO[bytes], head: bytes) -> tuple[IO[bytes], bytes]:
     return file, head
 
 
-def _of_text(
-    item: JobItem, lines: Lines, head: bytes, dialect: Dialect, warn: Callable[[str], None]
-) -> Iterable[Record]:
+def _of_text(item: JobItem, lines: Lines, head: bytes, dialect: Dialect, warn: _Note, doubt: _Note) -> Iterable[Record]:
     ending, form = PurePosixPath(_COMPRESSION.sub("", item.name.lower())).suffix, forms.form_of(item.content_type)
     first = head.lstrip(b"\0\xef\xbb\xbf\xfe\xff \t\r\n")[:1]
 
     has_delimiter = dialect.delimiter is not None and ending not in (*_JSONL, ".json")
     if has_delimiter or ending in _CSV + _TSV or form in ("text/csv", "text/tab-separated-values"):
-        return DelimitedReader(lines, ending in _TSV, dialect, warn)
+        return DelimitedReader(lines, ending in _TSV, dialect, doubt)
     if ending in _JSONL or not head or first == b"{":
         return read_jsonl(lines, warn)
     if first == b"[" and (ending in (".json", "") or form == forms.JSON):  # logs and Markdown may begin so too

@@ -11,6 +11,7 @@ from ..._encoding.answers import Yielded, encode_answer
 from ..._encoding.dialect import without_digits
 from ..._encoding.forms import ANSWERS, OF_ROWS, form_of, split_result
 from ..._encoding.lines import Record
+from ..._errors import InvalidArgumentError
 from ..bar import printable
 from ..chain import earlier_steps
 from ..executor.parts import Part
@@ -119,7 +120,7 @@ class RowParts:
         row = part.given
         if self.calls.fields and (hidden := row._read_names.difference(self.calls.fields) & part.row.keys()):
             note = f"the function asks for the columns {sorted(hidden)!r:.200}, which fields= hides"
-            self.calls.warn_once("hidden", f"{note}: add them there, or it takes them for missing")
+            raise InvalidArgumentError(f"{note}: add them there, because it has taken them for missing")
 
         has_read_source = row._has_read_source or row._item._rows_know_source
         reads = "n" * row._has_read_number + "s" * has_read_source

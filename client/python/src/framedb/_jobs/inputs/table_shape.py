@@ -41,7 +41,8 @@ def estimate_rows(item: JobItem, options: RowOptions) -> int:
 
     count, deadline = 0, time.monotonic() + _SAMPLE_SECONDS
     with item._open_file() as file:
-        for count, _ in enumerate(read_records(_OpenItem(item, file), lambda guess: None, options), 1):
+        records = read_records(_OpenItem(item, file), lambda guess: None, options, guesses=True)
+        for count, _ in enumerate(records, 1):
             if count % _SAMPLE_ROWS == 0 and (file.tell() >= _SAMPLE_BYTES or time.monotonic() > deadline):
                 share = _share_of_entry(item, file.tell()) if head.startswith(_ZIP) else file.tell() / item.size
                 return round(count / share)

@@ -15,6 +15,8 @@ class Reading:
     missing_inputs: bool = False
     warns: bool = True
     """Log what is left or has failed."""
+    needs_all: bool = False
+    """Raise ConflictError after the last result, if objects are left. It needs `warns`."""
     in_pieces: bool = True
     """That of `read_results`."""
     is_incomplete: bool = False
