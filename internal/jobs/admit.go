@@ -127,6 +127,13 @@ func (s *Service) admit(conn *notes.Conn, first notes.Note, join *joinRequest, m
 		}
 	}
 
+	if !join.Resumed {
+		for _, member := range live {
+			if err := s.checkNoneAmongResults(selection{bucket: s.bucket(member.ID), definition: &join.Definition, scope: scope}); err != nil {
+				return nil, nil, err
+			}
+		}
+	}
 	if err := s.checkNewRun(id, join, first.Scope, members); err != nil {
 		return nil, nil, err
 	}

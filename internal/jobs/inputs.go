@@ -89,6 +89,12 @@ func (s selection) inputs(ctx context.Context) entries {
 				*s.otherCase++
 			}
 		}
+
+		if s.survey != nil {
+			if err := s.surveyResults(ctx); err != nil {
+				yield(nil, err)
+			}
+		}
 	}
 }
 

@@ -20,6 +20,7 @@ func TestJobFindsItsWork(t *testing.T) {
 	runCases(t, map[string]func(*fixture){
 		"OnlyWhatHasNoResult":       testOnlyWhatHasNoResult,
 		"NewVersionSupersedes":      testNewVersionSupersedes,
+		"UsersResultsAreNotSkipped": testUsersResultsAreNotSkipped,
 		"WrongRequestStoresNothing": testWrongRequestStoresNothing,
 		"ResultsOutliveDefinition":  testResultsOutliveTheirDefinition,
 		"WholeBucketSkipsResults":   testWholeBucketSkipsResults,
@@ -87,6 +88,28 @@ func testResultsOutliveTheirDefinition(fx *fixture) {
 
 	fx.connect("corpus/upper", docs).finish(2, 0, "docs/b")
 	fx.wantResults("corpus/upper", map[string]string{"docs/a": "A", "docs/b": "B"})
+}
+
+func testUsersResultsAreNotSkipped(fx *fixture) {
+	fx.putDocs("a")
+	fx.connect("corpus/other", docs).finish(1, 0, "docs/a")
+
+	for _, key := range []string{"results/table.csv", "results/scores.json", "results/trial/a", "results/other.old/a", "results/other"} {
+		fx.put("corpus/"+key, "{}")
+		fx.connect("corpus/upper", jobwire.Hello{}).refused("folder", "corpus/"+key)
+		fx.remove("corpus/" + key)
+	}
+	fx.wantLeftOut(fx.connect("corpus/upper", jobwire.Hello{}).finish(1, 0, "docs/a"), "")
+
+	follower := fx.connect("corpus/upper", jobwire.Hello{Follow: true})
+	fx.awaitStatus("corpus/upper", func(job wire.Job) bool { return job.Workers == 1 })
+	fx.put("corpus/results/trial/a", "a")
+	last := fx.connect("corpus/upper", jobwire.Hello{}).finish(1, 0)
+	follower.Close()
+	fx.wantLeftOut(last, "1 object in results/, where jobs take none")
+
+	excluding := jobwire.Hello{JobSelection: wire.JobSelection{Exclude: []string{"results/*"}}}
+	fx.wantLeftOut(fx.connect("corpus/upper", excluding).finish(1, 0), "1 excluded")
 }
 
 func testWrongRequestStoresNothing(fx *fixture) {

@@ -35,6 +35,12 @@ func (s *survey) note(name string, isInput bool) {
 	}
 }
 
+// noteAmongResults gets the name of each object that the job selects and cannot take.
+func (s *survey) noteAmongResults(name string) {
+	s.unmatched.note(name)
+	s.unselected.AddReason(objectdir.LeftOutAmongResults, 1)
+}
+
 // surveys has the survey of each bucket of a job. That of a bucket which is still being counted is nil.
 type surveys []*survey
 

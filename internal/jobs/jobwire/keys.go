@@ -25,6 +25,11 @@ func ResultsFolder(name wire.JobName) string { return Root + string(name) + "/" 
 // FailuresFolder returns the prefix of a job's failures.
 func FailuresFolder(name wire.JobName) string { return Root + string(name) + failedSuffix + "/" }
 
+// Folders returns all folders of a job.
+func Folders(name wire.JobName) []string {
+	return []string{ResultsFolder(name), FailuresFolder(name), SavedFolder(name), PartialFolder(name)}
+}
+
 // SplitResult returns the job and the input of a result's key. It also takes a prefix that ends
 // within a job's results.
 func SplitResult(key string) (name wire.JobName, input string, isResult bool) {

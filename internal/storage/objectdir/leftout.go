@@ -17,6 +17,9 @@ const (
 	longestExtension = 10
 )
 
+// LeftOutAmongResults is the reason for a user's object below results/, which no job can take.
+const LeftOutAmongResults wire.LeftOutReason = "among_results"
+
 // LeftOut counts what a folder has beside the files that are processed. The zero value is ready for use.
 type LeftOut struct {
 	// extensions has the empty one for all files that it does not name.
@@ -96,6 +99,7 @@ func (l *LeftOut) describeReasons() (parts []string) {
 		{wire.LeftOutInvalidName, "name that makes no key", "names that make no key"},
 		{wire.LeftOutUnreadable, "unreadable file or folder", "unreadable files or folders"},
 		{wire.LeftOutSpecial, "pipe, socket or device", "pipes, sockets or devices"},
+		{LeftOutAmongResults, "object in results/, where jobs take none", "objects in results/, where jobs take none"},
 		{wire.LeftOutExcluded, "excluded", "excluded"},
 		{wire.LeftOutHidden, "hidden file or folder", "hidden files or folders"},
 		{wire.LeftOutSystem, "system file or folder", "system files or folders"},
