@@ -170,6 +170,9 @@ func (s *Service) RemoveMemory(c *gin.Context) (web.Reply, error) {
 	}
 	defer cancel()
 	id, row, err := s.memoryAt(c)
+	if name := wire.ClusterName(id); err != nil && s.cfg.Control.IsRepeated(c, state.RemoveCluster{Name: name}) {
+		row, err = &wire.Cluster{Name: name}, nil
+	}
 	if err != nil {
 		return web.Reply{}, err
 	}

@@ -138,6 +138,11 @@ func (s *Service) ReassignSource(c *gin.Context, in *reassignRequest) (web.Reply
 	if err != nil {
 		return web.Reply{}, err
 	}
+	requested := state.ReassignSource{Source: in.Source, NodeTag: in.NodeTag, Cluster: name}
+	if s.cfg.Control.IsRepeated(c, requested) {
+		return s.changeMapping(c, in.Source, requested)
+	}
+
 	// The first FrameDB's programs name the cluster that the source leaves.
 	if m, mapped := v.Mapping(in.Source, in.NodeTag); mapped && m.Cluster == name {
 		if name, err = s.cfg.Planner.Elsewhere(v, m); err != nil {
@@ -153,7 +158,13 @@ func (s *Service) ReassignSource(c *gin.Context, in *reassignRequest) (web.Reply
 	if err := s.cfg.Control.PrepareMove(c, in.Source, in.NodeTag, name); err != nil {
 		return web.Reply{}, err
 	}
-	return s.changeMapping(c, in.Source, state.ReassignSource{Source: in.Source, NodeTag: in.NodeTag, Cluster: name})
+
+	cmd := requested
+	cmd.Cluster = name
+	if err := s.cfg.Control.ProposeAs(c, requested, cmd); err != nil {
+		return web.Reply{}, err
+	}
+	return web.OK(s.mappingInfoOf(s.cfg.Store.View(), in.Source))
 }
 
 // UpdateMapping asks Sentinel for the current master of a mapping's cluster, updates

@@ -128,31 +128,28 @@ func (s *Service) RemoveBuckets(c *gin.Context, name wire.FrameDBID) ([]wire.Buc
 	}
 	defer cancel()
 
-	members, err := s.BucketsNamed(c, name)
-	if err != nil {
-		return nil, err
-	}
-	if members[0].ID != name {
-		if err := checkSetUnused(s.cfg.Store.View(), name, members); err != nil {
-			return nil, err
-		}
-	}
-
 	keepData, err := s.keepsData(c)
 	if err != nil {
 		return nil, err
 	}
 
-	commands := make([]state.RemoveStorage, len(members))
-	for i, member := range members {
-		if commands[i], err = s.removalOf(member.ID, member, keepData); err != nil {
-			return nil, err
-		}
+	requested := state.RemoveStorage{ID: name, KeepData: keepData}
+	commands, err := s.planBucketRemoval(c, name, keepData)
+	if err != nil && !s.IsRepeated(c, requested) {
+		return nil, err
+	} else if err != nil {
+		commands = []state.RemoveStorage{requested}
 	}
 
 	var removed []wire.Bucket
-	for _, cmd := range commands {
-		row, _, err := Propose[wire.PersistentInstance](s, c, cmd)
+	for i, cmd := range commands {
+		// The last member stands for its set, whose members a repetition may no longer find.
+		as := state.RemoveStorage{ID: cmd.ID, KeepData: keepData}
+		if i == len(commands)-1 {
+			as = requested
+		}
+
+		row, err := s.proposeStorage(c, as, cmd)
 		if err != nil {
 			return nil, err
 		}
@@ -165,6 +162,27 @@ func (s *Service) RemoveBuckets(c *gin.Context, name wire.FrameDBID) ([]wire.Buc
 			return found && now.CreateIndex == b.CreateIndex
 		})
 	})
+}
+
+// planBucketRemoval checks all members before the first is removed.
+func (s *Service) planBucketRemoval(c *gin.Context, name wire.FrameDBID, keepData bool) ([]state.RemoveStorage, error) {
+	members, err := s.BucketsNamed(c, name)
+	if err != nil {
+		return nil, err
+	}
+	if members[0].ID != name {
+		if err := checkSetUnused(s.cfg.Store.View(), name, members); err != nil {
+			return nil, err
+		}
+	}
+
+	commands := make([]state.RemoveStorage, len(members))
+	for i, member := range members {
+		if commands[i], err = s.removalOf(member.ID, member, keepData); err != nil {
+			return nil, err
+		}
+	}
+	return commands, nil
 }
 
 // checkSetUnused keeps the removal of a set from stopping halfway, at a member that the store refuses.

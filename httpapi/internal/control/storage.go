@@ -176,13 +176,13 @@ func (s *Service) RemoveStorage(c *gin.Context, id wire.FrameDBID) (row wire.Per
 	if err != nil {
 		return row, false, err
 	}
-	row, index, err := Propose[wire.PersistentInstance](s, c, cmd)
+	row, err = s.proposeStorage(c, state.RemoveStorage{ID: id, KeepData: keepData}, cmd)
 	if err != nil {
 		return row, false, err
 	}
 	err = s.await(p, func(v *state.View) bool {
 		now, found := v.Persistent(id)
-		gone = !found || now.CreateIndex > index
+		gone = !found || now.CreateIndex != row.CreateIndex
 		return gone
 	})
 	return row, gone, err

@@ -102,6 +102,9 @@ func (s *Service) RemoveGroup(c *gin.Context) (web.Reply, error) {
 		_, _, err := control.Propose[wire.RemovedGroup](s.cfg.Control, c, state.RemoveGroup{Name: name})
 		return err
 	})
+	if wire.CodeOf(err) == wire.CodeNotFound && s.cfg.Control.IsRepeated(c, state.RemoveGroup{Name: name}) {
+		return web.Reply{Body: wire.RemovedGroup{Name: name}}, nil
+	}
 	if err == nil {
 		c.Set(web.Changed, true)
 	}
