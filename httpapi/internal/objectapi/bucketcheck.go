@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/url"
 	"sync"
 	"time"
@@ -50,7 +51,8 @@ func (s *Service) CheckBucket(c *gin.Context) (web.Reply, error) {
 		return web.Reply{}, wire.Errorf(wire.CodeForbidden, "only an agent checks a bucket")
 	}
 
-	folders := s.foldersToCheck(members, query.Has("local"))
+	isLocal := query.Has("local")
+	folders := s.foldersToCheck(members, isLocal)
 	check := func(ctx context.Context, f bucketFolder, progress func(wire.BackupProgress)) (wire.BucketCheck, error) {
 		if f.node != s.cfg.Node {
 			return s.checkOnItsNode(ctx, c, f, isQuick, progress)
@@ -58,7 +60,13 @@ func (s *Service) CheckBucket(c *gin.Context) (web.Reply, error) {
 		if isQuick {
 			return s.cfg.Buckets.CheckQuickly(ctx, f.bucket, progress)
 		}
-		return s.cfg.Buckets.Check(ctx, f.bucket, progress)
+		if !f.bucket.HasCopies() || f.bucket.Bodies.Store == "" {
+			return s.cfg.Buckets.Check(ctx, f.bucket, progress)
+		}
+		if isLocal {
+			return s.cfg.Buckets.CheckPages(ctx, f.bucket)
+		}
+		return s.checkStoreAndMembers(ctx, c, f.bucket, progress)
 	}
 
 	return streamWork(s, s.checks, c, wire.BackupName(name), func(ctx context.Context, show func(backup.Progress)) ([]wire.BucketCheck, error) {
@@ -106,6 +114,32 @@ func (s *Service) foldersToCheck(buckets []*wire.PersistentInstance, isLocal boo
 		}
 	}
 	return folders
+}
+
+// checkStoreAndMembers checks a bucket whose members have only its database. This node reads the store, once.
+func (s *Service) checkStoreAndMembers(
+	ctx context.Context, c *gin.Context, p *wire.PersistentInstance, progress func(wire.BackupProgress),
+) (wire.BucketCheck, error) {
+	var replaced int64
+	var unchecked string
+	for _, m := range p.Members {
+		if m.Node == s.cfg.Node { // Check reads its pages
+			continue
+		}
+
+		pages, err := s.checkOnItsNode(ctx, c, bucketFolder{p, m.Node}, false, func(wire.BackupProgress) {})
+		if err != nil {
+			pages.Incomplete = wire.AsError(err).Message
+		}
+		if pages.Incomplete != "" {
+			unchecked = fmt.Sprintf("the database on %s was not read: %s", m.Node, pages.Incomplete)
+		}
+		replaced += pages.Replaced
+	}
+
+	report, err := s.cfg.Buckets.Check(ctx, p, progress)
+	report.Replaced, report.Incomplete = report.Replaced+replaced, cmp.Or(report.Incomplete, unchecked)
+	return report, err
 }
 
 // checkOnItsNode forwards the check to the agent that has the files.

@@ -120,6 +120,16 @@ func (g pages) AwaitsStandby() bool {
 	return slices.ContainsFunc(p.Members, isIntactStandby)
 }
 
+// CheckPages is the part of Check that each member of a bucket in a store does for itself.
+func (s *Service) CheckPages(ctx context.Context, p *wire.PersistentInstance) (wire.BucketCheck, error) {
+	report := wire.BucketCheck{Bucket: p.ID}
+	isDamaged, err := s.checkMemberPages(ctx, p)
+	if isDamaged {
+		report.Replaced = 1
+	}
+	return report, err
+}
+
 // checkMemberPages reads the pages of this node's member of a bucket. The member reports the damage that it finds.
 func (s *Service) checkMemberPages(ctx context.Context, p *wire.PersistentInstance) (isDamaged bool, err error) {
 	if own, _ := copies.MemberOn(p, s.cfg.Node); !own.Synced || s.cfg.Members == nil {

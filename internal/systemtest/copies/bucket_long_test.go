@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/noisetest"
@@ -201,9 +202,19 @@ func TestBucketInAStoreKeepsThreeDatabases(t *testing.T) {
 		a.Env = append(a.Env, "FRAMEDB_CONFIG="+config)
 	}
 	s.createBucket("--copies 3 --store s3", "in store s3", "3/3")
-	stop := s.write()
 
+	// After a full copy, the page is on the disk, and no read meets it.
+	const name = "a-name-on-a-bad-page"
+	_, err := s.open().Put(t.Context(), name, strings.NewReader("x"), objects.PutOptions{})
+	agenttest.Must(t, err)
 	active, standbys := s.roles()
+	active.Framedb(fmt.Sprintf("bucket move %s --from %s --to %[2]s --wait 5m", instance, standbys[0].Name), 0)
+	s.flipBit(standbys[0], "framedb_objects", name)
+	active.Framedb("bucket check "+instance, 0, "replacing 1 bad file")
+	s.awaitHealed("framedb_objects", name)
+
+	stop := s.write()
+	active, standbys = s.roles()
 	active.KillServers()
 	s.awaitPuts()
 	stop()
