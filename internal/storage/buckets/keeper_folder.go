@@ -63,7 +63,7 @@ func (s *Service) reclaim(p *wire.PersistentInstance, dir *Dir) error {
 // Retire deletes the folder of a member that was moved away, unless it has strays, or the bucket has damage.
 func (k *Keeper) Retire(ctx context.Context, p *wire.PersistentInstance) error {
 	dir := k.service.folderOf(p.ID, p.Bodies.Identity).Dir
-	if _, err := os.Stat(filepath.Join(dir.path, straysFile)); err == nil {
+	if dir.hasStrays() {
 		k.log.Warn("the folder of a former member stays, because it has files that belong to no object", "dir", dir.path)
 		return nil
 	}
@@ -101,6 +101,11 @@ func (k *Keeper) Remove(p *wire.PersistentInstance) error {
 func (d *Dir) hasBody(name bodies.Name, size int64) bool {
 	info, err := os.Stat(d.pathOf(name))
 	return err == nil && info.Size() == size
+}
+
+func (d *Dir) hasStrays() bool {
+	_, err := os.Stat(filepath.Join(d.path, straysFile))
+	return err == nil
 }
 
 // noteStrays remembers what a search has found. The deletions that a former member misses look like

@@ -48,6 +48,7 @@ type Monitor struct {
 	orphans  []orphan                         // likewise
 	passes   map[wire.FrameDBID]recordPass    // likewise
 	refusals []wire.Finding                   // likewise
+	strays   []wire.Finding                   // likewise
 }
 
 // NewMonitor returns a Monitor; it starts nothing.
@@ -193,11 +194,29 @@ func (m *Monitor) Look(ctx context.Context) {
 	orphans = m.service.findOrphans(ctx, orphans)
 	m.service.locks.releaseIf(func(folder string) bool { return !m.service.serves(m.service.cfg.View(), folder) })
 	refusals := m.service.findRefusals(ctx)
+	strays := m.findStrays()
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.damaged, m.orphans = damaged, orphans
-	m.refusals = refusals
+	m.refusals, m.strays = refusals, strays
+}
+
+// findStrays reports the members on this node whose last walk or check has found strays. A disk that was restored
+// has the files of objects that were deleted since. Nothing tells those from the last copy of a lost write, so they stay.
+func (m *Monitor) findStrays() (list []wire.Finding) {
+	node := m.service.cfg.Node
+	for _, p := range m.kept() {
+		if dir := m.service.Dir(p); dir == nil || !dir.isMember || !dir.hasStrays() {
+			continue
+		}
+
+		list = append(list, wire.Finding{Grade: wire.GradeWarning, Notice: true, Check: findings.FrameDBs, Node: node, Storage: p.ID,
+			What:    fmt.Sprintf("the copy of bucket %s on node %s has files that belong to no object, as after its disk was restored", p.ID, node),
+			Remedy:  "The check names these strays. Delete those that you do not need, and check again.",
+			Command: "framedb bucket check " + string(p.ID)})
+	}
+	return list
 }
 
 // measureDatabases has a series for each bucket of this node, and for any other only while it is damaged.
@@ -233,7 +252,7 @@ func (m *Monitor) marked(ctx context.Context, p *wire.PersistentInstance) (keys 
 func (m *Monitor) Findings() (list []wire.Finding) {
 	m.mu.Lock()
 	damaged, orphans, passes := m.damaged, m.orphans, m.passes
-	list = append(list, m.refusals...)
+	list = slices.Concat(m.refusals, m.strays)
 	m.mu.Unlock()
 
 	for _, p := range m.owned() {

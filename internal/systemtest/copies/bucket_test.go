@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -47,6 +48,12 @@ func TestBucketGrowsAndSurvivesTheActiveNodeWithItsDisk(t *testing.T) {
 	buckettest.FlipBit(t, buckettest.Bodies(t, folderOf(fresh))[0])
 	survivor.Framedb("bucket check "+instance, 0, instance+" on n4: replacing 1 bad file", instance+" on "+string(survivor.Name))
 	s.checkFolders()
+
+	// A restored disk may have the file of a deleted object.
+	stray := filepath.Join(folderOf(survivor), "00", strings.Repeat("0", 32))
+	agenttest.Must(t, os.WriteFile(stray, []byte("deleted"), 0o600))
+	survivor.Framedb("bucket check "+instance, 0, "stray: "+stray)
+	survivor.AwaitOutput("status", 0, "on node "+string(survivor.Name)+" has files that belong to no object")
 
 	survivor.Framedb("bucket adopt "+instance+" --rebuild", 4, "has three copies", "framedb bucket move")
 	survivor.Framedb("bucket repair "+instance, 4, "has three copies", "framedb bucket move")
