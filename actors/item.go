@@ -38,6 +38,8 @@ type item struct {
 	// isAtHome says that no former owner of a bucket still acts. The bucket has been ready on its node since its
 	// last adoption, or the former owner has stopped its database for a move.
 	isAtHome bool
+	// hasCopies says that members serve the instance, whoever owns it.
+	hasCopies bool
 }
 
 // bindings records which drivers are node-bound.
@@ -71,6 +73,7 @@ func (b bindings) persistent(p *wire.PersistentInstance) item {
 	i := item{
 		Item: state.Item{Storage: p.ID}, tag: p.NodeTag, phase: p.Status.Phase, reason: p.Status.Reason,
 		owner: p.Status.Owner, epoch: p.Status.OwnerEpoch, created: p.CreateIndex, generation: p.Generation,
+		hasCopies: p.Status.CompleteCopies > 0,
 	}
 	if p.Bodies != nil {
 		i.node = p.Bodies.Node

@@ -165,7 +165,7 @@ func (p *ownersPlanner) place(i *item) bool {
 	p.owned[best.Name]++
 	p.owned[i.owner]--
 	p.plan.replaced[i.owner] = true
-	p.plan.assign = append(p.plan.assign, state.AssignOwner{Item: i.Item, Owner: best.Name, Epoch: i.epoch})
+	p.plan.assign = append(p.plan.assign, state.AssignOwner{Item: i.Item, Owner: best.Name, Epoch: i.epoch, KeepsStatus: i.hasCopies})
 	return true
 }
 

@@ -397,3 +397,17 @@ func TestPlanOwnersKeepsADatabaseInAnAgentsPodOnItsNode(t *testing.T) {
 		t.Errorf("got %+v, want the bucket to wait for the node of its database", plan)
 	}
 }
+
+func TestNewOwnerOfThreeCopiesLeavesTheirStatus(t *testing.T) {
+	t.Parallel()
+	for complete, want := range map[int]bool{0: false, 2: true} {
+		row := &wire.PersistentInstance{ID: "rows", Status: wire.StorageStatus{Phase: wire.PhaseReady, Owner: "n1", CompleteCopies: complete}}
+		row.NodeTag, row.Copies = "a", 3
+		in := ownersOf("", "-n1:a n2:a")
+		in.items = []item{bindings{storage: true}.persistent(row)}
+
+		if got := planOwners(in.unfitFor(time.Minute)).assign; len(got) != 1 || got[0].KeepsStatus != want {
+			t.Errorf("with %d complete copies: got %+v, want one assignment with KeepsStatus %v", complete, got, want)
+		}
+	}
+}

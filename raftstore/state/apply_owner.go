@@ -64,7 +64,9 @@ func (c AssignOwner) apply(t *tx) (any, error) {
 		if row, ok := o.row.(*wire.Cluster); !ok || !row.AcrossNodes {
 			t.insert(tableLeftovers, &Leftover{Item: c.Item, Node: *o.owner, Epoch: *o.epoch})
 		}
-		unattended(o, fmt.Sprintf("%s takes over from %s", c.Owner, *o.owner))
+		if !c.KeepsStatus {
+			unattended(o, fmt.Sprintf("%s takes over from %s", c.Owner, *o.owner))
+		}
 	} else {
 		*o.reason = ""
 	}

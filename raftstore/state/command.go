@@ -95,6 +95,8 @@ type AssignOwner struct {
 	Item
 	Owner wire.NodeName `json:"owner"`
 	Epoch uint64        `json:"epoch"`
+	// KeepsStatus leaves the phase and the reason as they are, for an item whose servers do not depend on its owner.
+	KeepsStatus bool `json:"keeps_status,omitempty"`
 }
 
 // ReportUnattended records why no agent manages an item, and degrades a ready one. Owner

@@ -161,3 +161,13 @@ func TestImportedClusterStaysOnItsNode(t *testing.T) {
 		t.Errorf("%+v", row.Status)
 	}
 }
+
+func TestNewOwnerKeepsTheStatusOnRequest(t *testing.T) {
+	l := owned(t)
+	must(t, l.do(t, state.ReportCluster{Name: "a", Status: wire.ClusterStatus{Phase: wire.PhaseReady, Owner: "n1", OwnerEpoch: 1}}))
+	row := value[wire.Cluster](t, l.do(t, state.AssignOwner{Item: state.Item{Cluster: "a"}, Owner: "n2", Epoch: 1, KeepsStatus: true}))
+
+	if want := (wire.ClusterStatus{Phase: wire.PhaseReady, Owner: "n2", OwnerEpoch: 2}); row.Status != want {
+		t.Errorf("got %+v, want %+v", row.Status, want)
+	}
+}

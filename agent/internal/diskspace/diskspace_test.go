@@ -105,3 +105,18 @@ func TestLimitNamesWhatHasFilledTheDisk(t *testing.T) {
 	want(fx.whyFull(maxAge, 8), "FrameDB takes 30 MiB of its 64 MiB, with 2 MiB of objects and 28 MiB of frames", "status names, or enlarge the disk")
 	want(fx.whyFull(0, 30), "", "")
 }
+
+func TestLimitDoesNotCountTheFixedFilesOfADatabaseAsObjects(t *testing.T) {
+	fx := newFixture(t)
+	for _, name := range []string{"data/ib_logfile0", "data/ibdata1", "data/galera.cache", "data/mysql/help.MAD", "data.era-1.x/framedb/data_table.ibd"} {
+		fx.write("bodies/rows/"+name, 6)
+	}
+	if got := fx.whyFull(0, 10); !strings.Contains(got, "with 0 MiB of objects") || strings.Contains(got, "delete objects") {
+		t.Errorf("got %q, want no objects, and no advice to delete any", got)
+	}
+
+	fx.write("bodies/rows/data/framedb/data_table.ibd", 2)
+	if got := fx.whyFull(maxAge, 8); !strings.Contains(got, "with 2 MiB of objects") {
+		t.Errorf("got %q, want the table as objects", got)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"regexp"
 	"syscall"
 
 	"github.com/framedb/framedb/internal/disk/freespace"
@@ -17,9 +18,13 @@ type Kind int
 const (
 	Objects Kind = iota // of buckets and databases
 	Waiting             // the spool, and segments that no bucket has yet
-	State               // Raft, Redis and the cache
+	State               // Raft, Redis, the cache, and what a database has without any object
 	kinds
 )
+
+// databaseOverhead matches the files of MariaDB that no deletion of objects makes smaller: its logs, its own
+// tables, Galera's cache, and a member's former or incoming database.
+var databaseOverhead = regexp.MustCompile(`/mariadbd\.log|/data\.(era-|incoming)|/data/(ib|undo|aria_log|tc\.log|galera\.|gcache\.|mysql/)`)
 
 // usage is one count of FrameDB's files on a disk. It does not change.
 type usage struct {
@@ -51,7 +56,11 @@ func countUsage(ctx context.Context, dirs map[string]Kind, device uint64, space 
 			}
 
 			const blockSize = 512
-			u.bytes[kind] += stat.Blocks * blockSize
+			if kind == Objects && databaseOverhead.MatchString(path[len(root)-1:]) {
+				u.bytes[State] += stat.Blocks * blockSize
+			} else {
+				u.bytes[kind] += stat.Blocks * blockSize
+			}
 			return nil
 		})
 	}
