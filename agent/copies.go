@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/agent/internal/datadir"
 	"github.com/framedb/framedb/agent/internal/health"
 	"github.com/framedb/framedb/client/wire"
@@ -75,29 +76,43 @@ func (a *agent) awaitMembers() error {
 	return a.rejoining.Check(a.store.View().PersistentInstances(), a.node, time.Since(a.started))
 }
 
-// roomForMembers returns the MiB that members may still write on this node.
-func (a *agent) roomForMembers() (databases, files int64) {
-	return roomIn(a, a.dir.Join(datadir.StorageDir)), roomIn(a, a.cfg.BodiesDir)
+// memberRoom has the MiB that members may still write on this node. See cluster.Meta.
+type memberRoom struct{ databases, files, last int64 }
+
+// roomToPublish returns what the other agents should know, given what they have been told.
+func (a *agent) roomToPublish(published memberRoom) memberRoom {
+	databases, last := roomIn(a, a.dir.Join(datadir.StorageDir))
+	files, _ := roomIn(a, a.cfg.BodiesDir)
+
+	return memberRoom{
+		databases: copies.RoomToPublish(published.databases, databases),
+		files:     copies.RoomToPublish(published.files, files),
+		last:      copies.RoomToPublish(published.last, last),
+	}
 }
 
-func roomIn(a *agent, dir string) int64 {
+// roomIn returns the MiB beyond storage_min_free, and those beyond half of it. On Kubernetes, half would get pods evicted.
+func roomIn(a *agent, dir string) (room, last int64) {
 	disk, err := a.space.Disk(dir)
 	if err != nil { // the first instance creates that directory
-		disk, _ = a.space.Disk(a.cfg.DataDir)
+		dir = a.cfg.DataDir
+		disk, _ = a.space.Disk(dir)
 	}
-	return max(disk.Free-disk.MinFree, 0) >> 20
+
+	lowest := max(disk.MinFree/2, config.StorageMinimumOn(&a.cfg, dir).Lowest)
+	return max(disk.Free-disk.MinFree, 0) >> 20, max(disk.Free-lowest, 0) >> 20
 }
 
-// roomOn returns what another agent has published of its room, in bytes.
-func (a *agent) roomOn(node wire.NodeName) (bytes int64, isKnown bool) {
+// roomOn returns what an agent has published of its room.
+func (a *agent) roomOn(node wire.NodeName) (room health.MemberRoom, isKnown bool) {
 	if gossip := a.peers.known(); gossip != nil {
 		for _, m := range gossip.Members() {
 			if m.Name == node && m.Meta.Galera {
-				return m.Meta.RoomMiB << 20, true
+				return health.MemberRoom{Bytes: m.Meta.RoomMiB << 20, Last: m.Meta.LastRoomMiB << 20}, true
 			}
 		}
 	}
-	return 0, false
+	return room, false
 }
 
 // publishRoom tells the other agents the room of this node, for the placement of members and for the limit of their writes.
@@ -107,14 +122,11 @@ func publishRoom(_ context.Context, a *agent) error {
 			return
 		}
 
-		var published, publishedFiles int64
+		var published memberRoom
 		for retry.Sleep(ctx, retry.NextTick(health.SpaceInterval)) {
-			room, filesRoom := a.roomForMembers()
-			room, filesRoom = copies.RoomToPublish(published, room), copies.RoomToPublish(publishedFiles, filesRoom)
-
-			if room != published || filesRoom != publishedFiles {
-				published, publishedFiles = room, filesRoom
-				a.gossip.SetRoom(room, filesRoom)
+			if room := a.roomToPublish(published); room != published {
+				published = room
+				a.gossip.SetRoom(room.databases, room.files, room.last)
 			}
 		}
 	})

@@ -9,7 +9,6 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/cluster"
 	"github.com/framedb/framedb/internal/feature"
-	"github.com/framedb/framedb/internal/storage/copies"
 	"github.com/framedb/framedb/raftstore"
 	"github.com/framedb/framedb/raftstore/peer"
 )
@@ -36,13 +35,13 @@ func openStore(_ context.Context, a *agent) error {
 }
 
 func openGossip(_ context.Context, a *agent) error {
-	room, filesRoom := a.roomForMembers()
+	room := a.roomToPublish(memberRoom{})
 	gossip, err := cluster.Open(cluster.Config{
 		Node: a.node, Label: a.cfg.GossipLabel, Key: a.secret.GossipKey(), Join: a.cfg.Join,
 		Bind: a.cfg.GossipBind, Advertise: announced(&a.cfg, a.cfg.GossipBind), Alone: a.cfg.Personal,
 		Meta: cluster.Meta{
 			API: a.reachable(a.cfg.Listen), Raft: a.store.Addr(), Version: version, Fields: int(feature.Latest),
-			Galera: a.hasGalera(), RoomMiB: copies.RoomToPublish(0, room), FilesRoomMiB: copies.RoomToPublish(0, filesRoom),
+			Galera: a.hasGalera(), RoomMiB: room.databases, FilesRoomMiB: room.files, LastRoomMiB: room.last,
 		},
 		Logger: a.log, Registerer: a.metrics,
 	})

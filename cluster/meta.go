@@ -25,6 +25,8 @@ type Meta struct {
 	RoomMiB int64 `json:"o,omitempty"`
 	// FilesRoomMiB is like RoomMiB, for the files of buckets.
 	FilesRoomMiB int64 `json:"b,omitempty"`
+	// LastRoomMiB is like RoomMiB, with the part of storage_min_free that one member of three may use.
+	LastRoomMiB int64 `json:"l,omitempty"`
 }
 
 // sameHost stands for the host of Meta.Raft in the encoding if Meta.API has the same host.
@@ -80,10 +82,11 @@ func (m *nodeMeta) set(meta Meta) error {
 	return err
 }
 
-// SetRoom publishes a new Meta.RoomMiB and Meta.FilesRoomMiB in the background. It must not be called concurrently with itself, Leave or Close.
-func (c *Cluster) SetRoom(mib, filesMiB int64) {
+// SetRoom publishes a new Meta.RoomMiB, Meta.FilesRoomMiB and Meta.LastRoomMiB in the background.
+// It must not be called concurrently with itself, Leave or Close.
+func (c *Cluster) SetRoom(mib, filesMiB, lastMiB int64) {
 	meta := decodeMeta(c.meta.NodeMeta(0))
-	meta.RoomMiB, meta.FilesRoomMiB = mib, filesMiB
+	meta.RoomMiB, meta.FilesRoomMiB, meta.LastRoomMiB = mib, filesMiB, lastMiB
 	if err := c.meta.set(meta); err != nil {
 		c.log.Warn("the node's room cannot be published", "err", err)
 		return

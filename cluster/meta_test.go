@@ -32,9 +32,9 @@ func TestMetaWithANewRoomReachesTheOthers(t *testing.T) {
 	b := open(t, config("b", a.Addr()))
 	eventually(t, b, time.Minute, "both are members", func(members []Member) bool { return len(members) == 2 })
 
-	a.SetRoom(7, 9)
+	a.SetRoom(7, 9, 8)
 	want := config("a").Meta
-	want.RoomMiB, want.FilesRoomMiB = 7, 9
+	want.RoomMiB, want.FilesRoomMiB, want.LastRoomMiB = 7, 9, 8
 	for _, c := range []*Cluster{a, b} {
 		eventually(t, c, time.Minute, "a has its new room", func(members []Member) bool { return members[0].Meta == want })
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/framedb/framedb/internal/disk/freespace"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/storage/buckets"
+	"github.com/framedb/framedb/internal/storage/copies"
 	"github.com/framedb/framedb/internal/storage/pool"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/internal/text/shell"
@@ -46,8 +47,8 @@ type SpaceMonitor struct {
 	Objects *pool.Pool
 	Locator pool.Locator
 	Buckets *buckets.Service
-	// RoomOn returns what another node may still write for instances with three copies.
-	RoomOn func(wire.NodeName) (bytes int64, isKnown bool)
+	// RoomOn returns what a node may still write for instances with three copies.
+	RoomOn func(wire.NodeName) (room MemberRoom, isKnown bool)
 	// Local is true for the process driver. On Kubernetes, an instance outside the agent's pod has TiKV's volumes.
 	Local  bool
 	meters sync.Map // of meterKey to *tikv.Meter
@@ -127,20 +128,23 @@ func (s *SpaceMonitor) measure(ctx context.Context, p *wire.PersistentInstance) 
 	if err != nil {
 		return nil, err
 	}
-	fullNode, disk := s.fullestDisk(p, disk)
+	disks := s.memberDisks(p, disk)
+	limit := limitingDisk(disks)
 	if !p.Status.InFolder { // measureBucket looks at the folder
 		found = s.unwritable(p, s.Dir)
 	}
 
-	room, err := s.Objects.SetRoom(ctx, p.ID, disk)
+	room, err := s.Objects.SetRoom(ctx, p.ID, limit.Disk)
 	if err != nil {
 		return found, err
 	}
 	s.hadRoom.Store(p.ID, room >= ampleRoom)
 	if room < minRoom {
 		found = append(found, wire.Finding{Grade: wire.GradeWrong, Check: findings.Disk, Node: s.Node, Storage: p.ID,
-			What:   fmt.Sprintf("persistent instance %s refuses puts: the disk of node %s is full, apart from storage_min_free", p.ID, fullNode),
+			What:   fmt.Sprintf("persistent instance %s refuses puts: the disk of node %s is full, apart from storage_min_free", p.ID, limit.node),
 			Remedy: s.fullDiskRemedy(p, s.dirOf(p)), Command: shell.Join("df", "-h", s.dirOf(p))})
+	} else if len(disks) == copies.Count && disks[0].room() < minRoom {
+		found = append(found, fullMemberFinding(p, disks[0].node))
 	}
 	if p.Bodies != nil {
 		return found, nil // its size is not that of its database

@@ -18,6 +18,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/disk/freespace"
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
@@ -66,7 +67,7 @@ func TestCopiesSurviveARecoveryOfRaftFromAnOldLog(t *testing.T) {
 	s.checkMembers(3)
 }
 
-func TestCopiesRefusePutsAndMovesWhileAStandbyIsFull(t *testing.T) {
+func TestCopiesRefusePutsOnlyOnceASecondDiskOrADatabaseIsFull(t *testing.T) {
 	s := newSite(t, 3)
 	for _, a := range s.Agents {
 		a.Env = append(a.Env, "FRAMEDB_STORAGE_MIN_FREE=1GiB")
@@ -77,18 +78,45 @@ func TestCopiesRefusePutsAndMovesWhileAStandbyIsFull(t *testing.T) {
 
 	active, standbys := s.roles()
 	full := standbys[0]
-	filler := filepath.Join(full.Dir, "filler")
-	agenttest.Must(t, exec.Command("fallocate", "--length", "1G", filler).Run())
+	leave := func(a *agenttest.Agent, mebibytes int64) (undo func()) {
+		space, err := freespace.Of(a.Dir)
+		agenttest.Must(t, err)
 
-	// A put may still fill the pages that the tables have.
-	active.AwaitStatus(6, "the disk of node "+string(full.Name)+" is full")
-	_, err := store.Put(t.Context(), "large", strings.NewReader(strings.Repeat("x", 8<<20)), objects.PutOptions{})
-	if !errors.Is(err, wire.ErrDiskFull) {
-		t.Errorf("got %v, want ErrDiskFull", err)
+		filler := filepath.Join(a.Dir, fmt.Sprint("filler-", mebibytes))
+		agenttest.Must(t, exec.Command("fallocate", "--length", fmt.Sprint(space.Free-mebibytes<<20), filler).Run())
+		return func() { agenttest.Must(t, os.Remove(filler)) }
 	}
+
+	// A small put may still fill the pages that the tables have.
+	put := func() error {
+		_, err := store.Put(t.Context(), "large", strings.NewReader(strings.Repeat("x", 8<<20)), objects.PutOptions{})
+		return err
+	}
+	wantRefusal := func() {
+		t.Helper()
+		active.AwaitStatus(6, "refuses puts: the disk")
+		if err := put(); !errors.Is(err, wire.ErrDiskFull) {
+			t.Errorf("got %v, want ErrDiskFull", err)
+		}
+	}
+	awaitWarning := func() { active.AwaitStatus(6, "will soon refuse puts: the disk of node "+string(full.Name)+" is full") }
+
+	undoFirst := leave(full, 900)
+	awaitWarning()
 	active.Framedb(fmt.Sprintf("storage move %s --from %s --to %[2]s", instance, full.Name), 4, "lacks the room")
 
-	agenttest.Must(t, os.Remove(filler))
+	undo := leave(standbys[1], 900)
+	wantRefusal()
+	undo()
+	awaitWarning()
+
+	undo = leave(full, 400)
+	wantRefusal()
+	undo()
+	awaitWarning()
+
+	agenttest.Must(t, put())
+	undoFirst()
 	s.write()()
 	s.checkMembers(3)
 }
