@@ -45,6 +45,8 @@ type member struct {
 	stored copies.Stored
 	server galera.Server
 
+	// isStopped says that the current step has seen that the server does not run.
+	isStopped bool
 	// stopped describes the database of a stopped server, once its position has been read.
 	stopped *copies.Report
 	// refusal is why the latest start has failed.
@@ -127,7 +129,7 @@ func (m *member) step(ctx context.Context, view *state.View) (isDone bool, err e
 	}
 
 	if err != nil {
-		report = copies.Report{Order: own.Order.Number, State: copies.Failed, Problem: wire.AsError(err).Message}
+		report = copies.Report{Order: own.Order.Number, State: copies.Failed, Problem: wire.AsError(err).Message, Open: !m.isStopped}
 	}
 	if report.State != "" && ctx.Err() == nil {
 		m.report(ctx, report)
@@ -213,7 +215,9 @@ func (m *member) areAllComplete() bool { return m.stored.Row.Status.CompleteCopi
 
 // obey carries out the member's order, and returns its report. That is zero if there is nothing new to say.
 func (m *member) obey(ctx context.Context, view *state.View, own *copies.Member) (report copies.Report, err error) {
-	if m.server, err = m.Host.Observe(ctx, m.folder); err != nil {
+	m.server, err = m.Host.Observe(ctx, m.folder)
+	m.isStopped = err == nil && !m.server.Running
+	if err != nil {
 		return report, err
 	}
 	notes, err := m.server.Dir.Notes()
@@ -236,7 +240,7 @@ func (m *member) obey(ctx context.Context, view *state.View, own *copies.Member)
 			return report, nil
 		}
 		return copies.Report{
-			Order: own.Order.Number, State: copies.Failed, Position: copies.Position{Era: notes.Era},
+			Order: own.Order.Number, State: copies.Failed, Position: copies.Position{Era: notes.Era}, Open: !m.isStopped,
 			Problem: "it is ahead of what Raft knows, as if the agents had got older data directories: back up the instance before you replace any member",
 		}, nil
 	}
@@ -323,11 +327,8 @@ func (m *member) readDatabase(ctx context.Context) (copies.Report, error) {
 		return report, err
 	}
 
-	// A recovery would fill the log, fail or hang, and leave no proof. It is tried only if no other member could give a copy.
-	if copies.Synced(m.stored.Row) > 0 && hasEmptyAriaLog(m.server.Dir) {
-		if err := m.server.Dir.Check(ctx); err != nil {
-			return report, err
-		}
+	if err := m.handleEmptyAriaLog(ctx); err != nil {
+		return report, err
 	}
 
 	// The parameters may be the reason why the server has ended.

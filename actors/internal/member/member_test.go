@@ -1,6 +1,8 @@
 package member
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -118,6 +120,36 @@ func TestJoinerAsksNoDamagedOrNewerDonorAndTheActiveOneLast(t *testing.T) {
 
 		if got := fx.host.started; got == nil || !slices.Equal(got.Donors, c.want) {
 			t.Errorf("beside a standby that is %s: got %+v, want the donors %v", name, got, c.want)
+		}
+	}
+}
+
+func TestFailedMemberCountsAsOpenWhileItsServerRuns(t *testing.T) {
+	for _, isRunning := range []bool{false, true} {
+		fx := newFixture(t)
+		fx.host.isRunning = isRunning
+		fx.must(os.WriteFile(filepath.Join(string(fx.host.dir), "member.json"), []byte("{"), 0o600))
+		fx.publish()
+		_, err := fx.step(t.Context(), fx.store.View())
+
+		if got := fx.load().Reports["c"]; err == nil || got.State != copies.Failed || got.Open != isRunning {
+			t.Errorf("got %+v and %v, want a failure with Open %v", got, err, isRunning)
+		}
+	}
+}
+
+func TestEmptyAriaLogIsDroppedOnlyWithoutAnotherCopy(t *testing.T) {
+	for _, hasOther := range []bool{false, true} {
+		fx := newFixture(t)
+		log := filepath.Join(string(fx.host.dir), "data", "aria_log.00000001")
+		fx.must(os.WriteFile(log, nil, 0o600))
+		fx.server.Dir = fx.host.dir
+		fx.stored.Row = &wire.PersistentInstance{Members: []wire.StorageMember{{Node: "a", Synced: hasOther}}}
+
+		_, err := fx.readDatabase(t.Context())
+		_, missing := os.Stat(log)
+		if (err != nil) != hasOther || (missing == nil) != hasOther || (fx.host.dir.Damage() != "") != hasOther {
+			t.Errorf("beside another copy: %v; got %v, and %v for the log", hasOther, err, missing)
 		}
 	}
 }

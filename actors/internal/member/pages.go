@@ -4,10 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io/fs"
 	"log/slog"
-	"os"
-	"slices"
 	"sync"
 	"time"
 
@@ -133,12 +130,22 @@ func (c *pageChecker) note(ctx context.Context, dir galera.Dir, err error, numbe
 	}
 }
 
-func hasEmptyAriaLog(dir galera.Dir) bool {
-	files := os.DirFS(string(dir))
-	names, _ := fs.Glob(files, "data/aria_log*") // the pattern is valid
+// handleEmptyAriaLog precedes a recovery, which would fail with such a log, and fill it. The member gets a full copy
+// if another can give one. Otherwise it goes on without the log, which covers only MariaDB's system tables.
+func (m *member) handleEmptyAriaLog(ctx context.Context) error {
+	dir := m.server.Dir
+	switch {
+	case !dir.HasEmptyAriaLog():
+		return nil
+	case copies.Synced(m.stored.Row) > 0:
+		return dir.Check(ctx)
+	}
 
-	return slices.ContainsFunc(names, func(name string) bool {
-		info, err := fs.Stat(files, name)
-		return err == nil && info.Size() == 0
-	})
+	m.log.Warn("the member on this node starts without its empty Aria log; check its disk", "dir", dir)
+	if err := dir.DeleteAriaLog(); err != nil || dir.Damage() == "" {
+		return err
+	}
+
+	_ = dir.Check(ctx) // it renews the note of the damage
+	return nil
 }

@@ -3,8 +3,10 @@ package member
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/copies"
 	"github.com/framedb/framedb/internal/storage/galera"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
@@ -27,8 +29,11 @@ type running struct {
 	silentSince time.Time
 	// passwords are those that were last set.
 	passwords sqlstore.Passwords
-	// takenOver is copies.Report.TakenOver.
+	// takenOver and unfenced are those of copies.Report.
 	takenOver uint64
+	unfenced  []wire.NodeName
+	// fencedIn is the term in which the server has closed the others since it was last opened, or 0.
+	fencedIn uint64
 	// uncopied is copies.Report.Uncopied. It is read once.
 	uncopied *string
 
@@ -61,6 +66,7 @@ func (m *member) attendRunning(ctx context.Context, view *state.View, own *copie
 		Primary: status.Primary, Synced: status.Synced, View: status.View, ViewID: status.ViewID, Version: status.Version,
 		Outdated: notes.Parameters != string(m.stored.Row.Parameters.TiDB),
 	}
+	report.TakenOver, report.Unfenced = m.running.takenOver, m.running.unfenced
 
 	// Closing comes first, and depends on nothing else.
 	err = m.openOrClose(ctx, view, &report)
@@ -84,7 +90,8 @@ func (m *member) attendRunning(ctx context.Context, view *state.View, own *copie
 	}
 
 	ticket, _ := m.server.Dir.Ticket() // without one, the member does not count as complete
-	report.Ticket, report.TakenOver, report.Position.Seqno = ticket.Ticket, m.running.takenOver, m.running.floor
+	report.Ticket, report.Position.Seqno = ticket.Ticket, m.running.floor
+	report.TakenOver, report.Unfenced = m.running.takenOver, m.running.unfenced
 	return report
 }
 
@@ -130,13 +137,25 @@ func (m *member) openOrClose(ctx context.Context, view *state.View, report *copi
 		}
 		report.Open = false
 
-	// Another member may have become active while this one was cut off.
-	case !report.Open && mayServe && report.Synced && m.isCurrent(ctx, view):
-		m.log.Info("the member on this node takes queries")
-		report.Open = true // also if the answer is lost
-		return m.running.admin.Open(ctx)
+	case !report.Open && mayServe && report.Synced:
+		return m.open(ctx, view, report)
 	}
 	return nil
+}
+
+func (m *member) open(ctx context.Context, view *state.View, report *copies.Report) error {
+	fence := m.stored.Record.Fence(m.Node)
+	closings, err := m.running.admin.Arm(ctx, fence)
+
+	// Another member may have become active while this one was cut off.
+	if err != nil || !m.isCurrent(ctx, view) {
+		return err
+	}
+
+	m.log.Info("the member on this node takes queries")
+	m.running.fencedIn = 0
+	report.Open = true // also if the answer is lost
+	return m.running.admin.Open(ctx, fence, closings)
 }
 
 // maintain gives a synced member its ticket and its passwords, and deletes the databases that it has set aside.
@@ -173,15 +192,22 @@ func (m *member) maintain(ctx context.Context, own *copies.Member, report *copie
 
 // syncAsWriter takes over the commits of the previous writers, and from time to time notes a synced position.
 func (m *member) syncAsWriter(ctx context.Context, status galera.Status, isOpen bool) error {
-	r, term := &m.running, m.stored.Record.Term
-	mustTakeOver := r.takenOver != term
+	r, record := &m.running, &m.stored.Record
+	mustFence := isOpen && r.fencedIn != record.Term
+
+	var unfenced []wire.NodeName
+	if !isOpen && r.fencedIn != record.Term {
+		unfenced = record.OpenWriters(m.Node, m.stored.Reports)
+	}
+
+	mustTakeOver := mustFence || r.takenOver != record.Term || !slices.Equal(unfenced, r.unfenced)
 	isFloorDue := status.Committed.Seqno != r.floor && (status.ViewID != r.floorView || time.Since(r.floorAt) >= floorEvery)
 	if !mustTakeOver && !isFloorDue {
 		return nil
 	}
 
-	if mustTakeOver && isOpen {
-		if err := r.admin.AwaitOthers(ctx); err != nil {
+	if mustFence {
+		if err := r.admin.CloseOthers(ctx, record.Fence(m.Node)); err != nil {
 			return err
 		}
 	}
@@ -189,7 +215,10 @@ func (m *member) syncAsWriter(ctx context.Context, status galera.Status, isOpen 
 		return err
 	}
 
-	r.takenOver = term
+	if mustFence {
+		r.fencedIn = record.Term
+	}
+	r.takenOver, r.unfenced = record.Term, unfenced
 	r.floor, r.floorAt, r.floorView = status.Committed.Seqno, time.Now(), status.ViewID
 	return nil
 }

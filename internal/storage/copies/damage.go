@@ -85,6 +85,28 @@ func (d *decider) renewOne() {
 	}
 }
 
+// serveDamagedAlone lets the only complete member take queries if it is damaged, and the others could join only by
+// a full copy. It gives none, so a wait for a second member would never end.
+func (d *decider) serveDamagedAlone() {
+	active := d.Member(d.Active)
+	if active == nil || !d.isComplete(active) || d.isSound(active) || d.completeOthers(d.Active) > 0 {
+		return
+	}
+
+	var isAwaited bool
+	for i := range d.Members {
+		m := &d.Members[i]
+		switch report, _ := d.report(m); {
+		case m == active, !d.Alive[m.Node], d.Stuck[m.Node], report.State == Failed:
+		case report.State == Stopped && d.lacksDonor(m):
+			isAwaited = true
+		default:
+			return // it may still join
+		}
+	}
+	d.Solo = d.Solo || isAwaited
+}
+
 // wasJustRenewed ignores a time that lies far ahead, which a leader with a wrong clock has noted.
 func (d *decider) wasJustRenewed(m *Member) bool {
 	return !m.RenewedAt.IsZero() && d.Now.Sub(m.RenewedAt).Abs() < renewEvery
@@ -139,6 +161,8 @@ func (d *decider) describeDamage(id wire.FrameDBID, m *Member) (reason, command 
 	reason = "its database is damaged (" + d.Reports[m.Node].Damage + "), so check its disk; "
 
 	switch sound, _ := d.soundOthers(m); {
+	case sound == 0 && d.Solo && m.Node == d.Active:
+		return reason + "it has the only copy, and can give none: create another instance, and copy with framedb object cp", ""
 	case sound == 0:
 		return reason + "no other member has an intact copy now", ""
 	case !d.hasDonor(m):

@@ -73,6 +73,7 @@ func Decide(old Record, facts Facts) Decision {
 	d.restartStuck()
 	d.joinOne()
 	d.renewOne()
+	d.serveDamagedAlone()
 	return Decision{Record: d.Record, HasPrimary: true}
 }
 
@@ -178,7 +179,10 @@ func (d *decider) notePrimary(view Report) {
 
 	if active := d.Member(d.Active); active != nil && d.isPrimary(active) {
 		if report, _ := d.report(active); report.TakenOver == d.Term {
-			d.Writers, d.UnsureSince = []wire.NodeName{d.Active}, 0
+			isDone := func(writer wire.NodeName) bool {
+				return writer != d.Active && !slices.Contains(report.Unfenced, writer)
+			}
+			d.Writers, d.UnsureSince = slices.DeleteFunc(d.Writers, isDone), 0
 			d.Floor = max(d.Floor, report.Position.Seqno)
 		}
 	}

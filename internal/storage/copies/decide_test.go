@@ -274,7 +274,7 @@ func TestFailedReportDoesNotProveThatAWriterHasClosed(t *testing.T) {
 
 	record.Active, record.Writers = "b", []wire.NodeName{"a", "b"}
 	for state, want := range map[State]bool{Failed: false, Starting: false, Running: true, Stopped: true} {
-		facts.Reports["a"] = Report{Order: 1, State: state, Term: record.Term}
+		facts.Reports["a"] = Report{Order: 1, State: state, Term: record.Term, Open: state == Failed}
 		if got := record.MayServe("b", facts.Reports["b"], facts.Reports); got != want {
 			t.Errorf("while a is %s: got that b may serve: %v, want %v", state, got, want)
 		}

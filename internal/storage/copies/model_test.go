@@ -22,7 +22,7 @@ func (w *world) work() {
 	case 0, 1:
 		w.decide()
 	case 2:
-		w.commit()
+		w.commit(n)
 	case 3, 4:
 		w.galera(n)
 	default:
@@ -135,10 +135,13 @@ func (w *world) flipBit(n *node) {
 	n.disk.hasBadPage = n.disk.uuid != ""
 }
 
-// hasLostAllIntactCopies reports whether damage is known, and no member has a trusted database without it.
+// hasLostAllIntactCopies reports whether damage is known, and no member has a trusted database without it that Galera accepts.
 func (w *world) hasLostAllIntactCopies() bool {
 	isMarked := func(m Member) bool { return w.node(m.Node).disk.isMarked }
-	isIntact := func(m Member) bool { return !isMarked(m) && w.record.Trusts(&m, w.stoppedReport(w.node(m.Node))) }
+	isIntact := func(m Member) bool {
+		report := w.stoppedReport(w.node(m.Node))
+		return !isMarked(m) && !report.NeedsCopy && w.record.Trusts(&m, report)
+	}
 	return slices.ContainsFunc(w.record.Members, isMarked) && !slices.ContainsFunc(w.record.Members, isIntact)
 }
 
@@ -262,7 +265,7 @@ func TestModelKeepsThePromises(t *testing.T) {
 
 func TestModelNeedsNoCommandAfterFewFaults(t *testing.T) {
 	t.Parallel()
-	runSeeds(t, 150, runFlippedBits, runOneFailure, runHungAgent)
+	runSeeds(t, 150, runFlippedBits, runOneFailure, runHungAgent, runFormerActive, runDamagedAlone, runMixedVersions, runTwoMembers)
 }
 
 func TestModelNeedsEachRule(t *testing.T) {
@@ -279,6 +282,11 @@ func TestModelNeedsEachRule(t *testing.T) {
 		"without verifying pages":           {runFlippedBits, withoutVerifying, "spread:"},
 		"without the former member":         {runOneFailure, withoutFormerMember, "down:"},
 		"without trust in a running writer": {runOneFailure, withoutRunningWriter, "down:"},
+		"without a damaged member alone":    {runDamagedAlone, withoutDamagedAlone, "down:"},
+		"with trust in a running standby":   {runTwoMembers, withRunningStandby, "loss:"},
+		"without versions":                  {runMixedVersions, withoutVersions, "down:"},
+		"without fences":                    {runFormerActive, withoutFences, "former:"},
+		"without the unfenced writers":      {runFormerActive, withoutUnfenced, "former:"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			// The odd seeds break no disk. About one in 140 of them forks without tickets.

@@ -41,7 +41,8 @@ type Record struct {
 	// Writers are the members that may have acknowledged a commit which no other has synced.
 	Writers []wire.NodeName `json:"writers,omitempty"`
 
-	// Solo lets a single member take queries. After a forced move, or with an Origin, it lasts until a second one is complete.
+	// Solo lets a single member take queries. It is set by a forced move, with an Origin, and for a damaged member that
+	// no other can join. It lasts until a second one is complete.
 	Solo bool `json:"solo,omitempty"`
 	// ForcedEra and ForcedAt describe the latest forced move. No database of that era or an earlier one is deleted.
 	ForcedEra uint64    `json:"forced_era,omitempty"`
@@ -137,11 +138,13 @@ type Report struct {
 	// WasRunning says that the agent has stopped the server on order, and has read this position straight afterwards.
 	WasRunning bool `json:"was_running,omitempty"`
 
-	// Term is the latest term that the agent has seen, and Open whether its server takes queries in it.
+	// Term is the latest term that the agent has seen, and Open whether its server may take queries in it.
 	Term uint64 `json:"term,omitempty"`
 	Open bool   `json:"open,omitempty"`
 	// TakenOver is the latest term in which this member has synced all that the other writers had committed.
 	TakenOver uint64 `json:"taken_over,omitempty"`
+	// Unfenced lists the writers that may have committed more since: see Record.OpenWriters.
+	Unfenced []wire.NodeName `json:"unfenced,omitempty"`
 
 	// The remaining fields are set for a running server.
 
@@ -236,13 +239,9 @@ func (r *Record) MayServe(node wire.NodeName, own Report, reports map[wire.NodeN
 	}
 
 	// Galera's row locks hold only on one server, so the previous active member must be done.
-	for _, writer := range r.Writers {
-		report := reports[writer]
-		isKnown := report.State != Failed && report.State != Starting
-		hasClosed := isKnown && report.Term == r.Term && !report.Open
-		if writer != node && slices.Contains(own.View, writer) && !hasClosed {
-			return false
-		}
+	isConnected := func(writer wire.NodeName) bool { return slices.Contains(own.View, writer) }
+	if !r.HasClosedOthers(own) && slices.ContainsFunc(r.OpenWriters(node, reports), isConnected) {
+		return false
 	}
 
 	hasSecondCopy := slices.ContainsFunc(r.Members, func(m Member) bool {
@@ -251,8 +250,29 @@ func (r *Record) MayServe(node wire.NodeName, own Report, reports map[wire.NodeN
 	return hasSecondCopy || (r.Solo && r.UUID != "")
 }
 
+// OpenWriters returns the writers beside a node whose agents have not said in this term that their servers take no queries.
+func (r *Record) OpenWriters(node wire.NodeName, reports map[wire.NodeName]Report) (open []wire.NodeName) {
+	for _, writer := range r.Writers {
+		report := reports[writer]
+		if hasClosed := report.State != Starting && report.Term == r.Term && !report.Open; writer != node && !hasClosed {
+			open = append(open, writer)
+		}
+	}
+	return open
+}
+
+// HasClosedOthers reports whether the active member has taken over, and no other can commit any more.
+func (r *Record) HasClosedOthers(active Report) bool {
+	return active.TakenOver == r.Term && len(active.Unfenced) == 0
+}
+
+// Fence returns the table by which the others close the member on a node.
+func (r *Record) Fence(node wire.NodeName) galera.Fence {
+	return galera.Fence(slices.IndexFunc(r.Members, func(m Member) bool { return m.Node == node }))
+}
+
 // MayTakeOverAlone reports whether the member on a node has all commits of the other writers, without a query.
-// They have left Galera's view, and a server applies all that came before a view.
+// They have left Galera's view, and a server applies all that came before a view. But it cannot close them.
 func (r *Record) MayTakeOverAlone(node wire.NodeName, own Report) bool {
 	isConnected := func(writer wire.NodeName) bool { return writer != node && slices.Contains(own.View, writer) }
 	return r.isActive(node, own) && own.Synced && !slices.ContainsFunc(r.Writers, isConnected)

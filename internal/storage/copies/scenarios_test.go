@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/galera"
 )
 
 // These runs of the model have few faults, and so may demand more: nobody gives a command to mend them.
@@ -110,5 +111,125 @@ func runHungAgent(seed uint64, flaw flaw) error {
 	hung.isHung = true
 
 	w.mustServeAgain()
+	return w.result(seed)
+}
+
+// runFormerActive cuts the active member off, and lets it rejoin without its agent. Another server may stop meanwhile.
+func runFormerActive(seed uint64, flaw flaw) error {
+	w := newWorld(seed, flaw)
+	w.settle()
+
+	former := w.node(w.record.Active)
+	w.note("%s is cut off, and its agent ends", former.name)
+	w.leave(former, false)
+	former.server.isCutOff, former.agentUp = true, false
+	w.workUntil(func() bool { return w.record.Active != former.name })
+
+	if n := w.anyMember(); n != former && n.name != w.record.Active {
+		w.note("the server of %s stops", n.name)
+		w.end(n, true)
+	}
+	w.workAWhile()
+
+	former.server.isCutOff = false
+	for range 300 {
+		w.work()
+	}
+
+	if !w.settle() {
+		w.fail("down: it waits with %+v", w.wait)
+	}
+	return w.result(seed)
+}
+
+// runDamagedAlone flips a bit on the active member, while both others come to need a full copy.
+func runDamagedAlone(seed uint64, flaw flaw) error {
+	w := newWorld(seed, flaw)
+	w.settle()
+
+	active := w.node(w.record.Active)
+	w.flipBit(active)
+	for _, m := range w.record.Members {
+		if n := w.node(m.Node); n != active {
+			w.end(n, w.random.IntN(2) == 0)
+			n.disk.needsCopy = true
+		}
+	}
+
+	w.mustServeAgain()
+	return w.result(seed)
+}
+
+// runMixedVersions creates an instance on nodes with two versions of MariaDB. It then upgrades the nodes one at a
+// time, with other faults in between.
+func runMixedVersions(seed uint64, flaw flaw) error {
+	w := newWorld(seed, flaw)
+	for _, n := range w.nodes {
+		n.version = []galera.Version{"10.11", "11.8"}[w.random.IntN(2)]
+	}
+	if w.record.Origin != "" {
+		w.node(w.record.Origin).version = "10.11" // otherwise the others wait for their upgrade
+	}
+
+	// A member that was dead at the start may be the oldest, so all report first.
+	for range 30 {
+		for _, n := range w.nodes {
+			w.agent(n)
+		}
+	}
+	if !w.settle() {
+		w.fail("down: it waits with %+v", w.wait)
+	}
+
+	for _, n := range w.nodes {
+		_ = w.move(w.anyMember().name, "", false) // most are refused
+		w.workAWhile()
+		w.end(w.anyMember(), false)
+		w.workAWhile()
+
+		w.note("%s is upgraded", n.name)
+		w.end(n, true)
+		n.version = "11.8"
+	}
+
+	if !w.settle() {
+		w.fail("down: it waits with %+v after all upgrades", w.wait)
+	}
+	return w.result(seed)
+}
+
+// runTwoMembers lets the agent of the active member die while only two members run, and the standby's reports lag.
+// To the leader, that looks like the loss of the active member's disk. But its server goes on, and acknowledges commits.
+func runTwoMembers(seed uint64, flaw flaw) error {
+	w := newWorld(seed, flaw)
+	w.settle()
+
+	active := w.node(w.record.Active)
+	var standbys []*node
+	for _, m := range w.record.Members {
+		if m.Node != active.name {
+			standbys = append(standbys, w.node(m.Node))
+		}
+	}
+
+	// Only the active member reports the view without the third.
+	standbys[0].isHung = true
+	w.end(standbys[1], true)
+	standbys[1].isHung = true
+	w.workUntil(func() bool { return w.record.Member(standbys[1].name).Away })
+
+	w.note("the agent of %s ends", active.name)
+	active.agentUp = false
+	w.workUntil(func() bool { return w.record.Member(standbys[0].name).Order.Action == Stop })
+
+	w.mend(standbys[0])
+	w.mend(standbys[1])
+	for range 1000 {
+		w.work()
+	}
+
+	if !w.settle() {
+		w.fail("down: it waits with %+v", w.wait)
+	}
 	return w.result(seed)
 }

@@ -24,7 +24,7 @@ func Describe(id wire.FrameDBID, decision Decision, facts Facts) Status {
 
 	status := Status{Members: Members(id, d.Record, facts)}
 	if active := d.Member(d.Active); active != nil {
-		if report, _ := d.report(active); report.Open && report.Term == d.Term {
+		if report, _ := d.report(active); report.Open && report.Term == d.Term && d.HasClosedOthers(report) {
 			status.Address = report.Address
 		}
 	}
@@ -148,10 +148,6 @@ func (d *decider) onlyConnected() (only *Member) {
 }
 
 func (d *decider) describeAlone(id wire.FrameDBID, alone *Member) string {
-	if report, _ := d.report(alone); report.Damage != "" {
-		return d.describeDamagedAlone(id, alone)
-	}
-
 	reason := fmt.Sprintf("only the member on %s is complete, and it takes no queries without a second one", alone.Node)
 	for i := range d.Members {
 		m := &d.Members[i]
@@ -163,18 +159,4 @@ func (d *decider) describeAlone(id wire.FrameDBID, alone *Member) string {
 		}
 	}
 	return reason
-}
-
-// describeDamagedAlone offers the choice between the last writes and a damaged page.
-func (d *decider) describeDamagedAlone(id wire.FrameDBID, alone *Member) string {
-	reason := fmt.Sprintf("only the member on %s is complete, and it gives no full copy, because its database is damaged", alone.Node)
-	if d.hasDatabaseBeside(alone.Node) {
-		reason += fmt.Sprintf(". If no other member can join it, run `%s --force`, which gives up the writes that only it has",
-			MoveCommand(id, d.IsBucket, alone.Node))
-	} else {
-		reason += ". " + noOtherDatabase
-	}
-
-	other := d.leastUseful([]*Member{alone}, alone)
-	return reason + fmt.Sprintf(". To go on with the damaged copy alone, run `%s --force`", MoveCommand(id, d.IsBucket, other))
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/galera"
 )
 
 // world is a model of one instance: Raft's record, Galera, and the agents, servers and disks of four nodes.
@@ -31,6 +32,8 @@ type world struct {
 	now     time.Time
 	timers  timers
 	counter int // numbers commits, tickets and histories
+	// fences has the commits that close each server but the one of this place.
+	fences map[int]galera.Fence
 
 	// acknowledged has the commits that must survive, and those up to floorCommits must survive even a writer's disk.
 	acknowledged   []int
@@ -59,11 +62,17 @@ const (
 	withoutVerifying
 	withoutFormerMember
 	withoutRunningWriter
+	withoutFences
+	withoutUnfenced
+	withoutDamagedAlone
+	withRunningStandby
+	withoutVersions
 )
 
 type node struct {
 	name     wire.NodeName
 	agentUp  bool
+	version  galera.Version
 	draining bool
 	isLost   bool
 	isHung   bool // its agent is alive, and takes no step
@@ -99,12 +108,13 @@ type server struct {
 	commits []int // those beyond the disk's are not synced
 	group   *group
 	// answers is false until it has joined once. isCopying is true during a full copy.
-	answers, isCopying bool
-	isDisconnected     bool // it never joins again
-	isCutOff, open     bool
-	rejoinedOpen       bool // and its agent has not seen it since
-	takenOver          uint64
-	floor              int64
+	answers, isCopying  bool
+	isDisconnected      bool // it never joins again
+	isCutOff, open      bool
+	fence               galera.Fence
+	takenOver, fencedIn uint64
+	unfenced            []wire.NodeName
+	floor               int64
 }
 
 // group is a primary component.
@@ -115,7 +125,7 @@ type group struct {
 }
 
 func newWorld(seed uint64, flaw flaw) *world {
-	w := &world{random: rand.New(rand.NewPCG(seed, 0)), flaw: flaw, reports: map[wire.NodeName]Report{}}
+	w := &world{random: rand.New(rand.NewPCG(seed, 0)), flaw: flaw, reports: map[wire.NodeName]Report{}, fences: map[int]galera.Fence{}}
 	for _, name := range []wire.NodeName{"a", "b", "c", "d"} {
 		w.nodes = append(w.nodes, &node{name: name, agentUp: true})
 	}
@@ -206,26 +216,35 @@ func (w *world) end(n *node, isOrderly bool) {
 	n.server = nil
 }
 
-// commit lets a client write at the published address.
-func (w *world) commit() {
-	if w.address == "" {
-		return
+// apply adds commits to a server.
+func (w *world) apply(s *server, commits ...int) {
+	s.commits = append(s.commits, commits...)
+	for _, commit := range commits {
+		if from, isFence := w.fences[commit]; isFence && from != s.fence && w.flaw != withoutFences {
+			s.open = false
+		}
 	}
-	n := w.node(w.address)
+}
+
+// commit lets a client write. It may have the address of any member.
+func (w *world) commit(n *node) {
+	if w.address != "" && w.random.IntN(2) == 0 {
+		n = w.node(w.address)
+	}
 	if n.server == nil || n.server.group == nil || !n.server.open {
 		return
 	}
 
-	// The limit of the promises: only its agent closes a former active member, so clients must have left its address.
-	if n.server.rejoinedOpen {
-		return
+	isOutdated := w.forced || w.record.Recoveries != w.recoveries || w.flaw == withoutRecoveries
+	if !isOutdated && n.server.era == w.record.Era && !slices.Contains(w.record.Writers, n.name) {
+		w.fail("former: %s commits, and is not among the writers", n.name)
 	}
 
 	commit := w.next()
 	for _, m := range w.membersOf(n.server.group) {
-		m.server.commits = append(m.server.commits, commit)
-		if m != n && m.server.open && !m.server.rejoinedOpen && !w.forced {
-			w.fail("%s and %s both take queries", n.name, m.name)
+		w.apply(m.server, commit)
+		if m != n && m.server.open && !w.forced {
+			w.fail("two: %s and %s both take queries", n.name, m.name)
 		}
 	}
 
@@ -248,7 +267,8 @@ func (w *world) galera(n *node) {
 
 	var donor *node
 	for _, other := range w.nodes {
-		if o := other.server; o != nil && o.group != nil && o.era == s.era && !o.isCopying && (donor == nil || !other.disk.isMarked) {
+		isNamed := !other.disk.isMarked && !other.version.IsNewerThan(n.version)
+		if o := other.server; o != nil && o.group != nil && o.era == s.era && !o.isCopying && (donor == nil || isNamed) {
 			donor = other
 		}
 	}
@@ -262,6 +282,9 @@ func (w *world) galera(n *node) {
 	case s.isCopying && donor.disk.hasBadPage && w.flaw != withoutVerifying:
 		w.note("%s finds a bad page, and gives no copy", donor.name)
 		donor.disk.isMarked = true
+		w.end(n, false)
+	case s.isCopying && donor.version.IsNewerThan(n.version):
+		w.note("%s refuses the copy of %s, which is newer", n.name, donor.name)
 		w.end(n, false)
 	case s.isCopying:
 		w.finishCopy(n, donor)
@@ -299,7 +322,7 @@ func (w *world) join(n *node, donor *server) {
 		return
 	}
 
-	s.group, s.rejoinedOpen = donor.group, s.open
+	s.group = donor.group
 	w.changeView(s.group)
 	if !s.answers && (!isSameHistory || n.disk.needsCopy || w.random.IntN(4) == 0) {
 		s.isCopying, n.disk.needsCopy = true, true
@@ -308,7 +331,8 @@ func (w *world) join(n *node, donor *server) {
 	}
 
 	// Galera compares only the positions.
-	s.commits, s.answers = append(s.commits, donor.commits[len(s.commits):]...), true
+	w.apply(s, donor.commits[len(s.commits):]...)
+	s.answers = true
 	w.note("%s joins", n.name)
 	if !slices.Equal(s.commits, donor.commits) {
 		w.fail("fork: %s has other commits than its donor", n.name)
@@ -364,7 +388,7 @@ func (w *world) agent(n *node) {
 	var report Report
 	switch order := own.Order; {
 	case !n.disk.placed && order.Action != Place && order.Action != Adopt:
-		report.State, report.Problem = Failed, "its directory is missing"
+		report.State, report.Problem, report.Open = Failed, "its directory is missing", n.server != nil
 	case n.disk.order != order.Number && order.Action != Keep:
 		w.carryOut(n, own)
 		return
@@ -381,6 +405,9 @@ func (w *world) agent(n *node) {
 		w.check(n)
 	}
 	report.Passed = n.passed
+	if w.flaw != withoutVersions {
+		report.Version = n.version
+	}
 	if n.disk.isMarked {
 		report.Damage = "a bad page"
 	}
@@ -438,22 +465,47 @@ func (w *world) attend(n *node, own *Member) Report {
 	}
 
 	wasOpen := s.open
-	s.open, s.rejoinedOpen = w.record.MayServe(n.name, report, w.reports), false
+	report.TakenOver, report.Unfenced = s.takenOver, s.unfenced
+	s.open = w.record.MayServe(n.name, report, w.reports)
+	if s.open && !wasOpen {
+		s.fence, s.fencedIn = w.record.Fence(n.name), 0
+	}
 	if report.Primary && s.era == w.record.Era && own.Ticket != "" && n.disk.ticket != own.Ticket {
 		n.sync()
 		n.disk.ticket, n.disk.ticketEra = own.Ticket, s.era
 	}
 
-	if (s.open || w.record.MayTakeOverAlone(n.name, report)) && (s.takenOver != w.record.Term || w.random.IntN(4) == 0) {
-		n.sync()
-		s.takenOver, s.floor = w.record.Term, int64(len(s.commits))
+	if s.open || w.record.MayTakeOverAlone(n.name, report) {
+		w.syncAsWriter(n)
 	}
 	if s.open && !wasOpen {
 		w.expect(n, w.acknowledged)
 	}
 
 	report.Open, report.Ticket, report.TakenOver, report.Position.Seqno = s.open, n.disk.ticket, s.takenOver, s.floor
+	report.Unfenced = s.unfenced
 	return report
+}
+
+func (w *world) syncAsWriter(n *node) {
+	s, term := n.server, w.record.Term
+	mustFence := s.open && s.fencedIn != term
+	if mustFence {
+		commit := w.next()
+		w.fences[commit], s.fencedIn = s.fence, term
+		for _, m := range w.membersOf(s.group) {
+			w.apply(m.server, commit)
+		}
+	}
+
+	var unfenced []wire.NodeName
+	if s.fencedIn != term && w.flaw != withoutUnfenced {
+		unfenced = w.record.OpenWriters(n.name, w.reports)
+	}
+	if mustFence || s.takenOver != term || !slices.Equal(unfenced, s.unfenced) || w.random.IntN(4) == 0 {
+		n.sync()
+		s.takenOver, s.unfenced, s.floor = term, unfenced, int64(len(s.commits))
+	}
 }
 
 func (w *world) expect(n *node, commits []int) {
@@ -494,6 +546,12 @@ func (w *world) decide() {
 	if w.flaw == withoutWriters && decision.Wait.Cause == ForWriter {
 		decision.Record.Writers = nil
 	}
+	if w.flaw == withRunningStandby && decision.Wait.Cause == ForWriter {
+		w.trustRunningStandby(&decision.Record)
+	}
+	if w.flaw == withoutDamagedAlone {
+		decision.Record.Solo = decision.Record.Solo && w.record.Solo
+	}
 	w.timers.note(&w.record, &decision, w.now)
 	if address := Describe("rows", decision, facts).Address; address != "" {
 		w.address = wire.NodeName(address)
@@ -517,6 +575,15 @@ func (w *world) decide() {
 
 	if active := w.record.Active; w.record.Term != old.Term || len(old.Writers) > len(w.record.Writers) {
 		w.note("era %d, term %d: %s is active, and the writers are %v", w.record.Era, w.record.Term, active, w.record.Writers)
+	}
+}
+
+// trustRunningStandby does without the writer if a standby ran beside it until its order to stop, and the third did not.
+func (w *world) trustRunningStandby(record *Record) {
+	for _, m := range record.Members {
+		if report := w.reports[m.Node]; report.WasRunning && report.Order == m.Order.Number && !m.Away {
+			record.Writers = []wire.NodeName{m.Node}
+		}
 	}
 }
 

@@ -3,7 +3,6 @@ package galera
 import (
 	"context"
 	"database/sql"
-	"database/sql/driver"
 	"errors"
 	"strconv"
 	"strings"
@@ -114,15 +113,11 @@ func (a *Admin) Status(ctx context.Context) (Status, error) {
 	return s, nil
 }
 
-// Open lets the server take queries.
-func (a *Admin) Open(ctx context.Context) error {
-	_, err := a.db.ExecContext(ctx, "SET GLOBAL wsrep_reject_queries=NONE")
-	return err
-}
+const rejectQueries = "SET GLOBAL wsrep_reject_queries=ALL_KILL"
 
 // Reject makes the server reject queries, and ends the connections of its clients.
 func (a *Admin) Reject(ctx context.Context) error {
-	_, err := a.db.ExecContext(ctx, "SET GLOBAL wsrep_reject_queries=ALL_KILL")
+	_, err := a.db.ExecContext(ctx, rejectQueries)
 	return err
 }
 
@@ -130,23 +125,6 @@ func (a *Admin) Reject(ctx context.Context) error {
 func (a *Admin) Sync(ctx context.Context) error {
 	_, err := a.db.ExecContext(ctx, "FLUSH LOCAL ENGINE LOGS")
 	return err
-}
-
-// AwaitOthers returns when an open server has applied all that other members have committed.
-func (a *Admin) AwaitOthers(ctx context.Context) error {
-	conn, err := a.db.Conn(ctx)
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	defer conn.Raw(func(any) error { return driver.ErrBadConn }) // no later call gets this session
-
-	if _, err := conn.ExecContext(ctx, "SET SESSION wsrep_on=ON, wsrep_sync_wait=7"); err != nil {
-		return err
-	}
-
-	var rows int // only the read of a table waits
-	return conn.QueryRowContext(ctx, "SELECT COUNT(*) FROM mysql.wsrep_cluster").Scan(&rows)
 }
 
 // SetPasswords changes the passwords of the instance's user on this server.

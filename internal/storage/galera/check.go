@@ -1,6 +1,7 @@
 package galera
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -93,6 +94,31 @@ type listedFile struct {
 
 // ariaLog matches the files without which MariaDB does not start. None of them is ever empty.
 var ariaLog = regexp.MustCompile(`^aria_log(_control|\.\d+)$`)
+
+// HasEmptyAriaLog reports whether a file of the log is empty. The server must be stopped.
+func (d Dir) HasEmptyAriaLog() bool {
+	files, _ := d.listFiles() // the recovery meets the same failure
+	return slices.ContainsFunc(files, func(f listedFile) bool { return ariaLog.MatchString(f.name) && f.size == 0 })
+}
+
+// DeleteAriaLog makes the next start begin a new log. The empty files go last, so that an interrupted call is repeated.
+func (d Dir) DeleteAriaLog() error {
+	files, err := d.listFiles()
+	if err != nil {
+		return err
+	}
+
+	slices.SortFunc(files, func(a, b listedFile) int { return cmp.Compare(b.size, a.size) })
+	for _, f := range files {
+		if !ariaLog.MatchString(f.name) {
+			continue
+		}
+		if err := os.Remove(d.join(dataName, f.name)); err != nil {
+			return err
+		}
+	}
+	return atomicfile.SyncDir(d.join(dataName))
+}
 
 // listFiles returns the files that a check can judge, sorted by name.
 func (d Dir) listFiles() (files []listedFile, err error) {

@@ -116,7 +116,7 @@ func FindLibrary() (string, error) {
 
 // reserved matches the variables on which the promises of three copies depend, in each of their spellings.
 var reserved = regexp.MustCompile(`^((loose|skip|enable|disable|maximum)_)*(wsrep|binlog_format|innodb_autoinc_lock_mode|innodb_flush_log_at|` +
-	`binlog_do_db|binlog_ignore_db|replicate_|enforce_storage_engine|innodb$|innodb_read_only$|innodb_force_recovery|innodb_checksum_algorithm)`)
+	`binlog_do_db|binlog_ignore_db|replicate_|slave_run_triggers|enforce_storage_engine|innodb$|innodb_read_only$|innodb_force_recovery|innodb_checksum_algorithm)`)
 
 // CheckParameters refuses the system variables that a member must not get from a user.
 //

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -67,4 +68,42 @@ func TestCopiesGrowAlthoughTheFirstNewMemberDies(t *testing.T) {
 	s.awaitComplete(2)
 	s.write()()
 	s.checkMembers(2)
+}
+
+func TestCopiesServeFromADamagedMemberThatNoOtherCanJoin(t *testing.T) {
+	const name = "a-name-on-a-bad-page"
+	s := newSite(t, 3)
+	s.create()
+	s.write()()
+	s.checkMembers(3)
+
+	active, standbys := s.roles()
+	p := s.awaitComplete(3)
+	db := s.connect(strings.TrimPrefix(p.Status.URL, "mysql://"), true)
+	for _, statement := range []string{"CREATE TABLE own (k VARCHAR(50) PRIMARY KEY)", "INSERT INTO own VALUES ('" + name + "')"} {
+		_, err := db.ExecContext(t.Context(), statement)
+		agenttest.Must(t, err)
+	}
+	db.Close()
+
+	// After an orderly stop, the page is on the disk, and no recovery writes it again.
+	for _, a := range s.Agents {
+		a.Kill()
+	}
+	for _, a := range append(standbys, active) {
+		for _, pid := range a.PIDs("mariadbd") {
+			agenttest.Must(t, syscall.Kill(pid, syscall.SIGTERM))
+		}
+		polltest.Until(t, "the server has ended", polltest.Holds(func() bool { return len(a.PIDs("mariadbd")) == 0 }))
+	}
+	s.flipBit(active, "own", name)
+	agenttest.Must(t, os.Truncate(filepath.Join(memberDir(active), "data", "aria_log.00000001"), 0))
+	for _, a := range standbys {
+		agenttest.Must(t, os.RemoveAll(filepath.Join(memberDir(a), "data")))
+	}
+
+	s.startAgents(s.Agents...)
+	s.write()()
+	s.checkObjects(active)
+	active.AwaitStatus(6, "its database is damaged", "it has the only copy")
 }
