@@ -110,6 +110,13 @@ func runHungAgent(seed uint64, flaw flaw) error {
 	w.note("the agent of %s hangs", hung.name)
 	hung.isHung = true
 
+	isAtFloor := func(m Member) bool {
+		return m.Node != hung.name && int64(len(w.node(m.Node).disk.commits)) >= w.record.Floor
+	}
+	if !slices.ContainsFunc(w.record.Members, isAtFloor) {
+		return nil // it was chosen to start first, for a commit that only its disk has
+	}
+
 	w.mustServeAgain()
 	return w.result(seed)
 }
