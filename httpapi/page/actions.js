@@ -1,14 +1,13 @@
 // Actions that change the deployment. Each shows the equivalent `framedb` command.
 import { h } from './dom.js';
 import { change, get, path, retry } from './api.js';
+import { route } from './address.js';
 import { openDialog } from './dialog.js';
 import { pollNow } from './poll.js';
-import { count, memory, shell } from './format.js';
+import { count, memory, quantity, shell, sizePattern } from './format.js';
 
-const sizes = { MiB: 2 ** 20, GiB: 2 ** 30 };
-// inBytes reads 512MiB or 4GiB.
-const inBytes = (text) => { const [, n, unit] = /^([0-9.]+)(MiB|GiB)$/.exec(text); return Math.round(n * sizes[unit]); };
-const size = { pattern: '[0-9]+(\\.[0-9]+)?(MiB|GiB)', hint: 'Such as 512MiB or 4GiB' };
+const size = { pattern: sizePattern, hint: 'Such as 512MiB or 4GB' };
+const bucketSize = { name: 'size', label: 'Size', pattern: sizePattern, hint: 'Such as 500GiB or 2TB. Empty: it may fill its disk' };
 const members = { name: 'replicas', label: 'Members', type: 'number', min: 1, max: 100, required: true, hint: 'Redis servers, including the master' };
 const nameField = { name: 'name', label: 'Name', hint: 'Lower-case letters, digits and -', pattern: '[a-z0-9]([a-z0-9\\-]*[a-z0-9])?', maxlength: 40, required: true };
 const tagsOf = (status) => [...new Set(status.members.filter((m) => m.alive).flatMap((m) => m.tags))].sort();
@@ -21,29 +20,38 @@ export const runAction = (dialog) => openDialog({ ...dialog, async done(values) 
 const withStatus = (dialog) => async () => runAction(dialog(await retry(() => get('v1/status'))));
 
 export const createCluster = withStatus((status) => ({
-	title: 'Create a cluster', text: 'Redis with its Sentinels, on the node that carries the tag. Sources can write to it as soon as it is ready.',
+	title: 'Create a cluster', text: 'Redis with its Sentinels. On servers, three or more members go to different nodes if the tag has one for each. Otherwise they share a node.',
 	fields: [nameField, { name: 'tag', label: 'Node tag', options: tagsOf(status) },
 		{ ...members, value: 3 }, { name: 'memory', label: 'Memory of each', ...size, hint: 'Empty: a part of the node’s memory' }],
-	line: (v) => `framedb cluster create ${v.name || 'NAME'} --node-tag ${v.tag ?? 'TAG'} --replicas ${v.replicas}${v.memory && ` --max-memory ${v.memory}`}`,
+	line: (v) => `framedb cluster create ${v.name || 'NAME'} --node-tag ${v.tag ?? 'TAG'} --replicas ${v.replicas}${v.memory && ` --max-memory ${shell(v.memory)}`}`,
 	confirm: 'Create the cluster',
-	done: (v) => change('POST', 'v1/clusters?wait=0', { name: v.name, node_tag: v.tag, replicas: +v.replicas, quorum: majority(v.replicas), ...(v.memory && { max_memory: inBytes(v.memory) }) }),
+	done: (v) => change('POST', 'v1/clusters?wait=0', { name: v.name, node_tag: v.tag, replicas: +v.replicas, quorum: majority(v.replicas), ...(v.memory && { max_memory: quantity(v.memory) }) }),
 	success: (v) => `${v.name} is being created.`,
 }));
 export const createBucket = withStatus((status) => ({
-	title: 'Create a bucket', text: 'It keeps one copy of its objects and recordings, on a node that carries the tag.',
+	title: 'Create a bucket', text: 'It keeps objects and recordings on the disks of nodes that carry the tag.',
 	fields: [nameField, { name: 'tag', label: 'Node tag', options: tagsOf(status) },
-		{ name: 'size', label: 'Size', pattern: '[0-9]+(\\.[0-9]+)?(MiB|GiB|TiB)', hint: 'Such as 500GiB. Empty: it may fill its disk' }],
-	line: (v) => `framedb bucket create ${v.name || 'NAME'} --node-tag ${v.tag ?? 'TAG'}${v.size && ` --size ${v.size}`}`,
+		{ name: 'copies', label: 'Copies', options: ['1', '3'], hint: 'One dies with its disk. Three need three nodes, and survive the loss of one' }, bucketSize],
+	line: (v) => `framedb bucket create ${v.name || 'NAME'} --node-tag ${v.tag ?? 'TAG'}${v.copies > 1 ? ` --copies ${v.copies}` : ''}${v.size && ` --size ${shell(v.size)}`}`,
 	confirm: 'Create the bucket',
-	done: (v) => change('POST', 'v1/buckets?wait=0', { name: v.name, node_tag: v.tag, size: v.size }),
-	success: (v) => `${v.name} is being created.`,
+	done: (v) => change('POST', 'v1/buckets?wait=0', { name: v.name, node_tag: v.tag, size: v.size, ...(v.copies > 1 && { copies: +v.copies }) }),
+	success(v) {
+		location.hash = `#/${route().startsWith('#/objects') ? 'objects' : 'instances'}/${path(v.name)}`;
+		return `${v.name} is being created.`;
+	},
 }));
 export const resizeBucket = ({ framedb_id: id, bodies }) => runAction({
 	title: `Resize ${id}`, text: 'Puts fail when the bucket is full. If it holds recordings, a smaller size may delete the oldest ones.',
-	fields: [{ name: 'size', label: 'Size', value: bodies.size, pattern: '[0-9]+(\\.[0-9]+)?[kKMGTP]i?B?', hint: 'Such as 500GiB. Empty: it may fill its disk' }],
+	fields: [{ ...bucketSize, value: bodies.size }],
 	line: (v) => `framedb bucket update ${shell(id)} --size ${shell(v.size || 'none')}`, confirm: 'Resize the bucket',
 	done: (v) => change('PATCH', `v1/buckets/${path(id)}?wait=0`, { size: v.size || 'none' }),
 	success: (v) => (v.size ? `${id} may hold ${v.size}.` : `${id} has no limit.`),
+});
+export const addCopies = ({ framedb_id: id, node_tag: tag }) => runAction({
+	title: `Keep three copies of ${id}?`, text: `Two more nodes of the tag ${tag} get all its objects. Requests pause briefly. There is no way back to one copy.`,
+	line: () => `framedb bucket update ${shell(id)} --copies 3`, confirm: 'Keep three copies',
+	done: () => change('PATCH', `v1/buckets/${path(id)}?wait=0`, { copies: 3 }),
+	success: () => `${id} gets two more copies.`,
 });
 export const removeBucket = ({ framedb_id: id, links }) => runAction({
 	title: `Remove ${id}?`, text: `All its objects are deleted, including recordings and the results of jobs.${links ? ' The originals of linked folders stay.' : ''}`,
@@ -75,8 +83,8 @@ export const scaleCluster = (c) => runAction({
 export const limitCluster = (c) => runAction({
 	title: `Memory of ${c.name}`, text: `${c.max_memory ? `Each member may use ${memory(c.max_memory)}.` : 'Its members have no limit.'} The node must have the memory free.`,
 	fields: [{ name: 'memory', label: 'Memory of each member', value: `${Math.ceil((c.max_memory || 2 ** 30) * 1.5 / 2 ** 20)}MiB`, required: true, ...size }],
-	line: (v) => `framedb cluster update ${c.name} --max-memory ${v.memory}`, confirm: 'Change the limit',
-	done: (v) => change('PATCH', `v1/clusters/${path(c.name)}?wait=0`, { max_memory: inBytes(v.memory) }),
+	line: (v) => `framedb cluster update ${c.name} --max-memory ${shell(v.memory)}`, confirm: 'Change the limit',
+	done: (v) => change('PATCH', `v1/clusters/${path(c.name)}?wait=0`, { max_memory: quantity(v.memory) }),
 	success: (v) => `Each member of ${c.name} may use ${v.memory}.`,
 });
 export const removeCluster = (c, sources) => runAction({

@@ -14,6 +14,12 @@ export function setQuery(fields, { replace = false } = {}) {
 	queryChanged();
 }
 
+// setRoute gives the open view a more exact address.
+export function setRoute(exact) {
+	history.replaceState(null, '', exact + location.hash.slice(route().length));
+	queryChanged();
+}
+
 export const queryChanged = () => changes.dispatchEvent(new Event('change'));
 
 // onQuery calls f after each change that stays in the view.

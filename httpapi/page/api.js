@@ -42,7 +42,7 @@ export class Failure extends Error {
 		this.status = status;
 		this.code = body.code;
 	}
-	get transient() { return this.status === 0 || this.status === 429 || (this.status >= 500 && this.code !== 'corrupt'); }
+	get transient() { return this.status === 0 || this.status === 429 || (this.status >= 500 && !['corrupt', 'disk_full'].includes(this.code)); }
 }
 
 // Callbacks: the agent answered, did not answer, or refused the token.
@@ -73,6 +73,8 @@ export async function send(url, { as = 'json', headers = {}, signal, timeout = h
 		else if (response.status !== 204 && response.status !== 304) body = as === 'json' ? parse(await response.text()) : await response[as]();
 	} catch {
 		signal?.throwIfAborted();
+		if (request.signal.aborted && await agentAnswers()) throw new Failure(0, { message: 'The request has had no answer in time. It may wait for another node.' });
+		signal?.throwIfAborted();
 		connectionEvents.lost();
 		throw Object.assign(new Failure(0, {}), { headers: response?.headers });
 	} finally {
@@ -87,6 +89,9 @@ export async function send(url, { as = 'json', headers = {}, signal, timeout = h
 	if (failure) throw Object.assign(failure, { headers: response.headers });
 	return { status: response.status, headers: response.headers, body };
 }
+
+// agentAnswers tells a slow request from a silent agent.
+const agentAnswers = () => fetch(address('healthz'), { cache: 'no-store', signal: AbortSignal.timeout(headersTimeout) }).then((r) => r.ok, () => false);
 
 // parse keeps the digits of integers that a Number would round, such as nanoseconds in a frame's meta.
 const parse = (text) => JSON.parse(text, JSON.rawJSON && /"meta":.*\d{16}/s.test(text) ? exact : undefined);

@@ -1,7 +1,7 @@
 // The page shell: the open view, the session and the connection state.
 import { $, setCurrent, flat, h, icon, announce, state } from './dom.js';
 import { addressed, backoff, Failure, get, connectionEvents, isNarrow, session, setToken, takeTokenFromAddress } from './api.js';
-import { queryChanged, route } from './address.js';
+import { onQuery, queryChanged, route } from './address.js';
 import { button } from './dialog.js';
 import { cluster } from './cluster.js';
 import { clusters } from './clusters.js';
@@ -138,6 +138,7 @@ addEventListener('unhandledrejection', (e) => {
 });
 // A file that is dropped beside the drop area must not replace the page.
 for (const name of ['dragover', 'drop']) addEventListener(name, (e) => { if (e.dataTransfer.types.includes('Files')) e.preventDefault(); });
+onQuery(() => { shownRoute = route(); });
 addEventListener('hashchange', () => {
 	if (takeTokenFromAddress()) start(true);
 	else if (route() === shownRoute) queryChanged();

@@ -46,8 +46,13 @@ export function folderGrid(id, prefix, first, { read, reload, signal }) {
 	return grid.el;
 }
 
-async function lookUp(id, key, signal) {
-	const { objects } = await retry(() => get(`v1/framedbs/${path(id)}/objects?delimiter=/&prefix=${path(key)}`, { signal }), signal);
-	const input = objects.find((o) => o.key === key);
-	return input && { bucket: id, input };
+// lookUp finds one object. The first pages of an instance in memory may lack it.
+export async function lookUp(id, key, signal) {
+	let cursor = '';
+	do {
+		const page = await retry(() => get(`v1/framedbs/${path(id)}/objects?delimiter=/&prefix=${path(key)}&cursor=${path(cursor)}`, { signal }), signal);
+		const input = page.objects.find((o) => o.key === key);
+		if (input) return { bucket: id, input };
+		cursor = page.next;
+	} while (cursor);
 }

@@ -21,10 +21,13 @@ export function memory(n) {
 	return gib < 1 ? `${number(n / 2 ** 20)} MiB` : `${number(gib, gib < 100 ? 1 : 0)} GiB`;
 }
 
-// quantity converts a size such as 10Gi or 500M to bytes.
+// sizePattern matches the sizes that the command line takes. A small number needs a unit.
+export const sizePattern = '[0-9]+(\\.[0-9]+)? ?((k|[KMGTP]i?)B?|B)|[0-9]{6,}';
+
+// quantity converts a size such as 10Gi, 1.5 GB or 500M to bytes.
 export function quantity(text) {
-	const [, n = 0, unit, binary] = /^(\d+)([kKMGTP])?(i)?$/.exec(text) ?? [];
-	return n * (binary ? 1024 : 1000) ** ('KMGTP'.indexOf(unit?.toUpperCase()) + 1);
+	const [, n = 0, unit, binary] = /^([\d.]+) ?([kKMGTP])?(i)?B?$/.exec(text) ?? [];
+	return Math.round(n * (binary ? 1024 : 1000) ** ('KMGTP'.indexOf(unit?.toUpperCase()) + 1));
 }
 
 // time is a duration in seconds.

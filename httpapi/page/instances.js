@@ -1,6 +1,6 @@
 // All IDs by which a program can write and read, and the view of one ID.
 import { get, hasRole, instancesOfToken, isNarrow, path, session } from './api.js';
-import { createBucket, needsAdmin, removeBucket, resizeBucket } from './actions.js';
+import { addCopies, createBucket, needsAdmin, removeBucket, resizeBucket } from './actions.js';
 import { onQuery, query, setQuery } from './address.js';
 import { button } from './dialog.js';
 import { empty, facts, h, head, replaceIfChanged, table } from './dom.js';
@@ -26,7 +26,7 @@ async function readInstances(signal) {
 	].sort((a, b) => byName(a.id, b.id));
 }
 
-const stateOf = (i) => [i.phase ? phase(i) : health(i), reason(i)];
+const stateOf = (i) => [i.phase ? phase(i, i.storage?.copies) : health(i), reason(i)];
 
 export function instances() {
 	if (isNarrow()) return instancesOfNarrowToken();
@@ -109,13 +109,16 @@ async function readUsage({ id, kind }, signal) {
 	return { used_bytes: bytes, unreachable };
 }
 
+const hasOneCopy = (s) => Boolean(s.bodies?.node) && !(s.copies > 1);
+
 const bucketButtons = (bucket) => [
+	hasOneCopy(bucket) && !bucket.external && !bucket.bodies.set && button('Add copies', () => addCopies(bucket), { needs: 'admin' }),
 	button('Resize', () => resizeBucket(bucket), { needs: 'admin' }),
 	button('Remove', () => removeBucket(bucket), { needs: 'admin', kind: 'danger' }),
 ];
 
 const copyOf = (m) => h('div', `${m.node}${m.active ? ' (active)' : ''}: ${m.complete ? 'complete' : m.reason}`);
-const copies = (s) => [`${s.status.complete_copies ?? 0}/${s.copies}`, s.members.map(copyOf)];
+const copies = (s) => [`${s.status.phase === 'unknown' ? '?' : s.status.complete_copies ?? 0}/${s.copies}`, s.members.map(copyOf)];
 
 const details = (i, usage) => facts([
 	['Kind', i.kind],
@@ -124,6 +127,7 @@ const details = (i, usage) => facts([
 	i.node && ['Node', i.node],
 	i.engine && ['Engine', i.engine],
 	i.storage?.members && ['Copies', copies(i.storage)],
+	i.storage && hasOneCopy(i.storage) && ['Copies', '1'],
 	i.url && ['URL', i.url],
 	i.storage && ['Used', storageBar(i.storage, usage)],
 ].filter(Boolean));

@@ -2,37 +2,54 @@
 import { get, path } from './api.js';
 import { drainNode, removeNode } from './actions.js';
 import { button } from './dialog.js';
-import { h, head, replaceIfChanged, state, table } from './dom.js';
-import { clusterLink, instanceLink } from './parts.js';
+import { command, h, head, replaceIfChanged, state, table } from './dom.js';
+import { clusterLink, instanceLink, section } from './parts.js';
 import { poll } from './poll.js';
 
 const maxOwned = 6; // names that a row shows
+const maxHolds = 100; // rows of one drain
 
 export function nodes() {
-	const body = h('div', h('p.none', 'Reading the nodes …'));
+	const body = h('div.stack', h('p.none', 'Reading the nodes …'));
 	const columns = [['Name'], ['State'], ['Address'], ['Version'], ['Raft'], ['Tags'], ['Owns', 'most'], ['', 'acts']];
 
 	poll(3000, async (signal) => {
 		const status = await get('v1/status', { signal });
-		const drained = await drainedNodes(status, signal);
-		const row = (m) => [m.name, nodeState(m, drained), m.address, m.version || 'unknown', vote(m), m.tags.join(', '), owned(m, status), nodeButton(m)];
-		replaceIfChanged(body, JSON.stringify([status.members, status.clusters, status.storage, drained]), () => [
+		const drains = await readDrains(status, signal);
+		const row = (m) => [m.name, nodeState(m, drains), m.address, m.version || 'unknown', vote(m), m.tags.join(', '), owned(m, status), nodeButton(m)];
+		replaceIfChanged(body, JSON.stringify([status.members, status.clusters, status.storage, drains]), () => [
 			!status.leader && h('p.hint', state('wrong', 'There is no leader, so nothing can be changed.')),
 			h('div.panel.labelled', table('Nodes', columns, status.members.map(row))),
+			drains.filter((d) => !d.drained).map(holds),
 		]);
 	});
 	return [head('Nodes'), body];
 }
 
 // briefNodes is the overview's table.
-export const briefNodes = (status, drained) => table('Nodes', [['Name'], ['State'], ['Tags'], ['', 'acts']],
-	status.members.map((m) => [h('a', { href: '#/nodes' }, m.name), nodeState(m, drained), h('span.names', m.tags.join(', ')), nodeButton(m)]));
+export const briefNodes = (status, drains) => table('Nodes', [['Name'], ['State'], ['Tags'], ['', 'acts']], status.members.map((m) => {
+	const isHeld = drains.some((d) => d.node === m.name && !d.drained);
+	const more = isHeld && h('small.reason', h('a', { href: '#/nodes', 'aria-label': `See what holds ${m.name}` }, 'See what holds it'));
+	return [h('a', { href: '#/nodes' }, m.name), [nodeState(m, drains), more], h('span.names', m.tags.join(', ')), nodeButton(m)];
+}));
 
-// drainedNodes returns the nodes whose drain is complete. Without an answer, a drain counts as going on.
-export async function drainedNodes(status, signal) {
+// readDrains returns the status of each drain, with its node. Without an answer, a drain counts as going on.
+export async function readDrains(status, signal) {
 	const draining = status.leader ? status.members.filter((m) => m.draining) : [];
-	const answers = await Promise.allSettled(draining.map((m) => get(`v1/nodes/${path(m.name)}/drain`, { signal })));
-	return draining.filter((_, i) => answers[i].value?.drained).map((m) => m.name);
+	const answers = await Promise.allSettled(draining.map(async (m) => ({ node: m.name, ...await get(`v1/nodes/${path(m.name)}/drain`, { signal }) })));
+	return answers.map((answer) => answer.value).filter(Boolean);
+}
+
+// holds lists what a drain waits for, and what it does not move.
+function holds({ node, pending, staying }) {
+	const row = (verdict) => (item) => [item.source_id ?? item.cluster ?? item.framedb_id ?? node, verdict, item.reason, item.command && command(item.command)];
+	const rows = [...pending.map(row('is awaited')), ...staying.map(row('stays'))];
+	if (!rows.length) rows.push(row('is awaited')({ reason: 'other nodes have yet to take over its vote or its clusters' }));
+	const title = `What holds ${node}`;
+
+	return section(title, h('div.panel.labelled', table(title, [['Name'], ['State'], ['Reason'], ['To move it']], rows.slice(0, maxHolds))),
+		rows.length > maxHolds && h('p.hint', `These are the first ${maxHolds} of ${rows.length}.`),
+		staying.some((item) => item.framedb_id) && h('p.hint', 'Move data only to retire the node. For a maintenance, leave it there: what has one copy is unavailable while the node is off.'));
 }
 
 function vote(m) {
@@ -49,16 +66,16 @@ function owned(m, status) {
 	return h('span.list', links.slice(0, maxOwned), more > 0 && h('a', { href: `#/instances?${new URLSearchParams({ owner: m.name })}` }, `and ${more} more`));
 }
 
-function liveness(m, drained) {
-	if (m.draining && drained.includes(m.name)) return state('ok', m.alive ? 'drained' : 'off');
+function liveness(m, drain) {
+	if (m.draining && drain?.drained) return state('ok', m.alive ? 'drained' : 'off');
 	if (!m.alive) return state('warning', 'does not answer');
-	if (m.draining) return state('ok', 'draining');
-	return state('ok', m.leader ? 'alive, leader' : 'alive');
+	if (!m.draining) return state('ok', m.leader ? 'alive, leader' : 'alive');
+	return state('warning', drain?.staying.some((item) => item.framedb_id) ? 'draining, and its data stays' : 'draining');
 }
 
-function nodeState(m, drained) {
+function nodeState(m, drains) {
 	const marks = [m.ephemeral && 'ephemeral', m.deleted ? 'deleted' : m.cordoned && 'cordoned'].filter(Boolean);
-	return [liveness(m, drained), marks.length > 0 && h('small.reason', marks.join(', '))];
+	return [liveness(m, drains.find((d) => d.node === m.name)), marks.length > 0 && h('small.reason', marks.join(', '))];
 }
 
 function nodeButton(m) {

@@ -7,7 +7,7 @@ import { firstJob, firstSteps, removeNode } from './actions.js';
 import { jobTable } from './jobs.js';
 import { allCameras, refreshAll, refreshWithStages, sourceAddress } from './live.js';
 import { forEachLimited, Picture, showOnce } from './pictures.js';
-import { briefNodes, drainedNodes } from './nodes.js';
+import { briefNodes, readDrains } from './nodes.js';
 import { clusterLink, currentStatus, memoryBar, phase, reason, section, silentNodes, storageBar } from './parts.js';
 import { framePlots } from './plots.js';
 import { traffic } from './traffic.js';
@@ -41,7 +41,7 @@ export function overview() {
 	const running = h('section.running');
 	const storeRates = traffic();
 	let status, activity, reported;
-	let drained = []; // names of nodes
+	let drains = [];
 	const verdict = () => {
 		const found = withLeaderFirst(withNodesFirst(reported), status);
 		drawFindings(findings, found ?? []);
@@ -56,17 +56,17 @@ export function overview() {
 		storeRates.hidden = !status.clusters.length && !status.storage.length;
 		rates.hidden = allCameras().every((s) => s.empty) && !activity?.rates.some((p) => p.frames > 0);
 		const silent = silentNodes(status, reported);
-		const parts = [status.clusters, status.storage, status.members, [...silent], drained, activity?.clusters, activity?.storage];
-		replaceIfChanged(all, JSON.stringify(parts), () => (status.clusters.length + status.storage.length ? [tables(status, activity, drained, silent)] : [
+		const parts = [status.clusters, status.storage, status.members, [...silent], drains, activity?.clusters, activity?.storage];
+		replaceIfChanged(all, JSON.stringify(parts), () => (status.clusters.length + status.storage.length ? [tables(status, activity, drains, silent)] : [
 			!session.personal && empty('Store a file', 'A bucket keeps objects on disk. Programs write and read them by its ID.', 'framedb bucket create archive', 'framedb object put archive/ FILE'),
 			!session.personal && empty('Run a model on your files', 'Link a folder of pictures, such as photos, and run a job on it. The results show under Jobs.', ...firstJob),
-			empty('Create a cluster, then send it a camera', 'Frames show under Sources as soon as the first one is written.', ...firstSteps(status.members[0]?.tags[0] ?? 'TAG', true)), nodes(status, drained)]));
+			empty('Create a cluster, then send it a camera', 'Frames show under Sources as soon as the first one is written.', ...firstSteps(status.members[0]?.tags[0] ?? 'TAG', true)), nodes(status, drains)]));
 		drawFigures(figures, status, activity);
 	};
 	poll(5000, async (signal) => {
 		status = await get('v1/status', { signal });
 		draw();
-		drained = await drainedNodes(status, signal);
+		drains = await readDrains(status, signal);
 		draw();
 	});
 	poll(10000, async (signal) => {
@@ -153,15 +153,15 @@ function findingFigure(f, age, signal) {
 	return h('div.proof', f.age_ms ? [age, f.group ? 'behind' : 'silent'] : icon(f.grade));
 }
 
-function tables(status, activity, drained, silent) {
+function tables(status, activity, drains, silent) {
 	const current = (item) => currentStatus(item.status, silent);
-	const stateOf = (item) => [phase(current(item)), current(item).phase === 'unknown' && reason(current(item))];
+	const stateOf = (item) => [phase(current(item), item.copies), current(item).phase === 'unknown' && reason(current(item))];
 	const usage = new Map(activity?.clusters.map((c) => [c.cluster, c]));
 	const clusterRow = (c) => [clusterLink(c.name), stateOf(c), memoryBar(usage.get(c.name), c.max_memory), c.status.owner ?? 'none'];
 	const storageRow = (s) => [[h('a', { href: `#/objects/${s.framedb_id}` }, s.framedb_id), s.links && h('small.reason', count(s.links.length, 'linked folder'))], stateOf(s),
 		storageBar(s, activity?.storage?.find((u) => u.framedb_id === s.framedb_id)), s.status.owner ?? 'none'];
 	const listed = (title, items) => {
-		const isReady = (item) => current(item).phase === 'ready';
+		const isReady = (item) => current(item).phase === 'ready' && !item.members?.some((m) => !m.complete);
 		const rows = items.toSorted((a, b) => isReady(a) - isReady(b)).slice(0, maxRows).map((item) => (item.framedb_id ? storageRow(item) : clusterRow(item)));
 		return rows.length > 0 && section(title, h('div.panel', table(title, [['Name'], ['State'], ['Used', 'wide'], ['Owner', 'extra']], rows)),
 			items.length > maxRows && h('p.hint', h('a', { href: '#/instances' }, `See the other ${number(items.length - maxRows)}`)));
@@ -170,7 +170,7 @@ function tables(status, activity, drained, silent) {
 	return h('div.halves',
 		h('div.stack', listed('Buckets', status.storage.filter((s) => s.bodies)),
 			listed('Clusters and storage', [...status.clusters, ...status.storage.filter((s) => !s.bodies)])),
-		nodes(status, drained));
+		nodes(status, drains));
 }
 
-const nodes = (status, drained) => !session.personal && section('Nodes', h('div.panel', briefNodes(status, drained)));
+const nodes = (status, drains) => !session.personal && section('Nodes', h('div.panel', briefNodes(status, drains)));

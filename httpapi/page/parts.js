@@ -10,7 +10,14 @@ export const instanceLink = (id, text = id) => h('a', { href: `#/instances/${pat
 
 export const reason = (item) => item.reason && h('small.reason', item.reason);
 export const health = (member) => state({ healthy: 'ok', syncing: 'warning' }[member.health] ?? 'wrong', member.health);
-export const phase = (item) => (item.phase === 'ready' ? state('ok', 'ready') : state(item.phase === 'degraded' ? 'wrong' : 'warning', item.phase));
+
+// phase takes the status of a cluster or a persistent instance, and the number of copies that it should have.
+export function phase(status, copies = 1) {
+	if (status.phase !== 'ready') return state(status.phase === 'degraded' ? 'wrong' : 'warning', status.phase);
+
+	const complete = status.complete_copies ?? 0;
+	return copies > 1 ? state(complete < copies ? 'warning' : 'ok', `ready, ${complete}/${copies} copies`) : state('ok', 'ready');
+}
 
 // silentNodes returns the names of the nodes that do not answer. The findings know them some seconds before the status.
 export const silentNodes = (status, findings = []) => new Set([

@@ -35,6 +35,8 @@ export class Viewer {
 		const { dialog, body } = this.#shown ?? this.#create();
 		this.#shown = { dialog, body, bucket, key, requests };
 
+		if (this.#index() < 0) body.replaceChildren(h('p.none', 'Reading …')); // the previous object must not offer its button Delete
+
 		let why = `${open} is not there any more.`;
 		const item = this.grid()?.items[this.#index()] ?? await this.lookUp(bucket, key, requests.signal).catch((e) => {
 			if (!(e instanceof Failure)) throw e;

@@ -10,16 +10,37 @@ func TestInstanceViewShowsEachCopy(t *testing.T) {
 	t.Parallel()
 	d := agenttest.NewDeployment(t, 3, "FRAMEDB_NODE_TAG=site")
 	d.StartReady()
-	d.Agents[0].Framedb("storage create rows --node-tag site --copies 3 --wait 5m", 0)
 
 	b := open(t, wideWidth, wideHeight)
-	b.visit("http://" + d.Agents[0].Addr() + "/#/instances/rows")
-	shows := func(pattern string) {
-		t.Helper()
-		b.waitUntil("the copies match "+pattern, "visible('dd').some((fact) => RegExp("+quoted(pattern)+").test(fact.textContent))")
-	}
-	shows(`^3/3.*\(active\): complete`)
+	b.visit("http://" + d.Agents[0].Addr() + "/#/instances")
+	b.click("Create a bucket")
+	b.fill("name", "corpus")
+	b.fill("size", "10GB")
+	b.choose("copies", "3")
+	b.screenshot("copies-create")
+	b.confirm("Create the bucket", "framedb bucket create corpus --node-tag site --copies 3 --size 10GB")
+	b.waitForFact(`^3/3.*\(active\): complete`)
 
 	d.Agents[2].PowerOff()
-	shows(`^2/3.*n3: (?!complete)\w`)
+	b.waitForFact(`^2/3.*n3: (?!complete)\w`)
+	for _, view := range []string{"Instances", "Overview"} {
+		b.click(view)
+		b.waitForRow(`^corpus\|ready, 2/3 copies`)
+		b.waitUntil("that is a warning", "visible('td .state.warning').some((x) => said(x) === 'ready, 2/3 copies')")
+	}
+	b.screenshot("copies-overview")
+}
+
+func TestBucketViewAddsCopies(t *testing.T) {
+	t.Parallel()
+	n := start(t)
+	n.mustRequest("POST", "v1/buckets?wait=3m", "application/json", `{"name":"corpus"}`)
+
+	b := open(t, wideWidth, wideHeight)
+	b.visit(n.url() + "#/instances/corpus")
+	b.waitForFact(`^1$`)
+	b.click("Add copies")
+	b.waitForText("dialog code", "framedb bucket update corpus --copies 3")
+	b.click("Keep three copies")
+	b.waitUntil("the agent asks for three nodes", "/nodes/.test(said(visible('dialog .trouble')[0]))")
 }

@@ -75,6 +75,12 @@ func (b *browser) waitForText(selector, text string) {
 	b.waitUntil(selector+" reads "+text, "visible("+quoted(selector)+").some((x) => x.textContent.trim() === "+quoted(text)+")")
 }
 
+// waitForFact waits for a value of a list of facts that matches a pattern.
+func (b *browser) waitForFact(pattern string) {
+	b.t.Helper()
+	b.waitUntil("a fact matches "+pattern, "visible('dd').some((fact) => RegExp("+quoted(pattern)+").test(fact.textContent))")
+}
+
 // visit loads the page. It loads it again if the scripts did not arrive: Chromium drops all
 // requests when a network interface of the machine changes.
 func (b *browser) visit(url string) {
@@ -111,6 +117,14 @@ func (b *browser) fill(name, text string) {
 	field := "front.querySelector(" + quoted("input[name="+name+"]") + ")"
 	b.waitUntil("there is a field "+name, "click("+field+") && ("+field+".select(), true)")
 	b.write(text)
+}
+
+// choose selects an option of the list with this name.
+func (b *browser) choose(name, option string) {
+	b.t.Helper()
+	list := "front.querySelector(" + quoted("select[name="+name+"]") + ")"
+	b.waitUntil("there is a list "+name, list)
+	b.eval(list + ".value = " + quoted(option) + ", " + list + ".dispatchEvent(new Event('input', { bubbles: true }))")
 }
 
 // confirm checks the command that the dialog shows, clicks its button and waits until it closes.
