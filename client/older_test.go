@@ -1,13 +1,16 @@
 package client_test
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 func TestOlderAgentIsRefusedUntilItsUpgrade(t *testing.T) {
@@ -52,5 +55,39 @@ func TestOlderAgentIsPassedOverForACurrentOne(t *testing.T) {
 	_, err := newClient(t, client.Config{}, older, current).Clusters(t.Context())
 	if err != nil || len(older.got()) > 0 {
 		t.Errorf("got %v, and the calls %v at the older agent; want neither", err, older.got())
+	}
+}
+
+func TestOlderAgentIsRefusedWithoutRetries(t *testing.T) {
+	t.Parallel()
+	agent := newFakeAgent(t, ok([]wire.Cluster{}))
+	agent.isOlder.Store(true)
+	c := newClient(t, client.Config{RetryFor: time.Hour}, agent)
+
+	ctx, cancel := context.WithTimeout(t.Context(), polltest.Timeout)
+	defer cancel()
+
+	_, listErr := c.Clusters(ctx)
+	request, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://agent/v1/framedbs/a/objects/k", nil)
+	_, streamErr := c.Transport().RoundTrip(request)
+	var watchErr error
+	for _, watchErr = range c.Watch(ctx, 0) {
+		break
+	}
+
+	for _, err := range []error{listErr, streamErr, watchErr} {
+		if !errors.Is(err, wire.ErrConflict) || ctx.Err() != nil {
+			t.Errorf("got %v, and %v from the context; want a conflict before that ends", err, ctx.Err())
+		}
+	}
+}
+
+func TestOlderAgentStillGivesItsFindings(t *testing.T) {
+	t.Parallel()
+	agent := newFakeAgent(t, ok([]wire.Finding{{What: "a disk is full"}}))
+	agent.isOlder.Store(true)
+
+	if got, err := newClient(t, client.Config{}, agent).Findings(t.Context()); err != nil || len(got) != 1 {
+		t.Errorf("got %v and %v, want the agent's finding", got, err)
 	}
 }

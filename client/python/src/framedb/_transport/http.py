@@ -203,6 +203,7 @@ class Agent:
             connection.close()
             connection, response = self._exchange(method, target, body, headers, timeout, once)
         if target == "/readyz" and _is_older_agent(response):
+            response.close()  # it has the socket if the server ends each connection
             connection.close()
             raise self._refusal_of_older()
         if method == "GET":
