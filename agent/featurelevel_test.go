@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"errors"
 	"log/slog"
 	"testing"
 
@@ -53,5 +54,26 @@ func TestFeatureLevelIsRecordedAlthoughANodeIsDown(t *testing.T) {
 	}
 	if got := dir.Format(); got != feature.Format {
 		t.Errorf("got format %d in the data directory, want %d", got, feature.Format)
+	}
+}
+
+func TestFeatureLevelOfANewerDeploymentIsRefused(t *testing.T) {
+	t.Parallel()
+	a := newLeader(t)
+	dir, err := datadir.Open(t.TempDir())
+	agenttest.Must(t, err)
+	defer dir.Close(false)
+	a.dir, a.hasLevel = dir, make(chan struct{})
+
+	_, err = a.store.Propose(t.Context(), "", state.RecordFeatureLevel{Level: int(feature.Latest) + 1})
+	agenttest.Must(t, err)
+
+	if err := recordFeatureLevel(t.Context(), a); !errors.Is(err, wire.ErrConflict) {
+		t.Errorf("got %v, want ErrConflict", err)
+	}
+	select {
+	case <-a.hasLevel:
+		t.Error("the actors may start, want them to wait")
+	default:
 	}
 }

@@ -84,7 +84,7 @@ func findOldAgents(ctx context.Context, a *agent, stored raftstore.Stored) (old 
 	probes.SetLimit(oldAgentProbes)
 	for i, node := range nodes {
 		probes.Go(func() error {
-			isOld[i] = node.Name != a.node && mayBeOldAgent(ctx, a, node.Address, stored.Deployment)
+			isOld[i] = node.Name != a.node && mayBeOldAgent(ctx, a, node, stored)
 			return nil
 		})
 	}
@@ -98,25 +98,37 @@ func findOldAgents(ctx context.Context, a *agent, stored raftstore.Stored) (old 
 	return old
 }
 
-// mayBeOldAgent reports whether an older agent of the deployment answers at an address. A port that
-// takes connections and stays silent counts too, because a frozen or starting agent will go on.
-func mayBeOldAgent(ctx context.Context, a *agent, addr, deployment string) bool {
+// mayBeOldAgent reports whether a node may run an older agent of the deployment. Its REST API tells,
+// unless the agent is frozen, or a firewall or another setting of TLS is in the way. Then its Raft port does.
+func mayBeOldAgent(ctx context.Context, a *agent, node *wire.Node, stored raftstore.Stored) bool {
 	asking, cancel := context.WithTimeout(ctx, oldAgentTimeout)
 	defer cancel()
 
-	res, err := getReady(asking, a, addr, deployment)
-	if err == nil {
-		return feature.IsOlderAgent(res)
+	// Nodes whose APIs listen only on loopback all have the same address.
+	if node.Address != a.reachable(a.cfg.Listen) {
+		res, err := getReady(asking, a, node.Address, stored.Deployment)
+		if err == nil && res.StatusCode != http.StatusBadRequest { // an agent with TLS refuses plaintext with 400
+			return feature.IsOlderAgent(res)
+		}
 	}
-	if asking.Err() == nil {
+
+	return listensWithoutSecret(ctx, a, stored.RaftAddrs[node.Name])
+}
+
+// listensWithoutSecret reports whether a Raft port takes connections, but does not prove the secret.
+// Silence counts too, because a frozen agent will go on.
+func listensWithoutSecret(ctx context.Context, a *agent, addr string) bool {
+	ctx, cancel := context.WithTimeout(ctx, oldAgentTimeout)
+	defer cancel()
+
+	conn, err := a.raftNetwork.Dial(ctx, addr)
+	if err == nil {
+		conn.Close()
 		return false
 	}
 
-	conn, err := (&net.Dialer{Timeout: oldAgentTimeout}).DialContext(ctx, "tcp", addr)
-	if err == nil {
-		conn.Close()
-	}
-	return err == nil
+	failure, isOfNetwork := errors.AsType[*net.OpError](err)
+	return !isOfNetwork || failure.Op != "dial"
 }
 
 // waitingPage is the API of an agent that waits for old ones. It keeps Kubernetes from restarting the

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/raftstore/peer"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -21,6 +22,8 @@ type Stored struct {
 	View *state.View
 	// Deployment is as [Store.Deployment].
 	Deployment string
+	// RaftAddrs has the host:port of each server in Raft's latest configuration.
+	RaftAddrs map[wire.NodeName]string
 }
 
 // ReadStored replays the log in dir without starting Raft, and adds nothing to it.
@@ -42,47 +45,58 @@ func ReadStored(dir string) (_ Stored, err error) {
 		return Stored{}, err
 	}
 
-	view, err := replayLog(logs, snaps)
+	view, configuration, err := replayLog(logs, snaps)
 	if err != nil {
 		return Stored{}, damaged(dir, fmt.Errorf("read the log and the snapshots: %w", err))
 	}
-	return Stored{View: view, Deployment: logs.record().deploymentID()}, nil
+
+	addrs := map[wire.NodeName]string{}
+	for _, server := range configuration.Servers {
+		name, addr := peer.SplitAddress(server.Address)
+		addrs[name] = addr
+	}
+	return Stored{View: view, Deployment: logs.record().deploymentID(), RaftAddrs: addrs}, nil
 }
 
 // replayLog applies the entries that follow the newest readable snapshot.
-func replayLog(logs *logStore, snaps *snapshots) (*state.View, error) {
+func replayLog(logs *logStore, snaps *snapshots) (*state.View, raft.Configuration, error) {
 	st, restored, err := restoreNewest(snaps)
 	if err != nil {
-		return nil, err
+		return nil, raft.Configuration{}, err
 	}
 
-	for index := restored + 1; index <= logs.log.Last(); index++ {
+	configuration := restored.Configuration
+	for index := restored.Index + 1; index <= logs.log.Last(); index++ {
 		var entry raft.Log
 		if err := logs.GetLog(index, &entry); err != nil {
-			return nil, err
+			return nil, raft.Configuration{}, err
 		}
-		if entry.Type == raft.LogCommand {
+
+		switch entry.Type {
+		case raft.LogCommand:
 			st.Apply(index, entry.Data)
+		case raft.LogConfiguration:
+			configuration = raft.DecodeConfiguration(entry.Data)
 		}
 	}
-	return st.View(), nil
+	return st.View(), configuration, nil
 }
 
-// restoreNewest returns the state of the newest readable snapshot, and its index. Without
-// snapshots, that is the empty state.
-func restoreNewest(snaps *snapshots) (_ *state.State, index uint64, err error) {
+// restoreNewest returns the state of the newest readable snapshot, and its description. Without
+// snapshots, both are empty.
+func restoreNewest(snaps *snapshots) (*state.State, raft.SnapshotMeta, error) {
 	all, err := snaps.List()
 	if err != nil {
-		return nil, 0, err
+		return nil, raft.SnapshotMeta{}, err
 	}
 
 	st := state.New()
 	for _, shot := range all {
 		if err = restoreSnapshot(st, snaps, shot.ID); err == nil {
-			return st, shot.Index, nil
+			return st, *shot, nil
 		}
 	}
-	return st, 0, err
+	return st, raft.SnapshotMeta{}, err
 }
 
 func restoreSnapshot(st *state.State, snaps *snapshots, id string) error {

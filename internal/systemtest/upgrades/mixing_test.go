@@ -8,6 +8,7 @@ import (
 
 	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/testkit/certstest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
@@ -64,6 +65,26 @@ func TestNewAgentWaitsUntilAllOldOnesHaveStopped(t *testing.T) {
 	d.StartReady()
 	n3.AwaitStatus(0, fmt.Sprintf("(data format %d)", feature.Format), "kept", "meanwhile")
 	n2.Framedb("object get kept/before -", 0, "written before")
+}
+
+// With TLS on one side only, the new agent cannot read the old one's API.
+func TestNewAgentWaitsForAnOldOneWhoseAPIItCannotReach(t *testing.T) {
+	_, release := agenttest.Release(t)
+	t.Parallel()
+	d := agenttest.NewDeployment(t, 2)
+	for _, a := range d.Agents {
+		a.Binary = release
+	}
+	d.StartReady()
+	n1, n2 := d.Agents[0], d.Agents[1]
+
+	files := certstest.New(t).Agent(t.TempDir())
+	d.Env = []string{"FRAMEDB_TLS_CERT_FILE=" + files.Cert, "FRAMEDB_TLS_KEY_FILE=" + files.Key, "FRAMEDB_TLS_CA_FILE=" + files.CA}
+	install(t, n1, agenttest.Binary())
+	awaitRefusal(t, n1, "the older agents on n2 have")
+
+	install(t, n2, agenttest.Binary())
+	d.StartReady()
 }
 
 func TestClientsRefuseAnOlderAgent(t *testing.T) {
