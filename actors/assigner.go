@@ -101,7 +101,7 @@ func (a *assigner) answer(ctx context.Context, in *owners, replaced map[wire.Nod
 	for i, n := range silent {
 		if answers[i] {
 			in.alive[n.Name] = true
-			a.log.Warn("an agent responds although gossip and Raft consider it dead, so it remains an owner. Give all agents the same secret_file, and open their ports for gossip and Raft", "node", n.Name)
+			a.log.Warn("an agent responds although gossip and Raft consider it dead, so it remains an owner. Give all agents the same version and secret_file, and open their ports for gossip and Raft", "node", n.Name)
 		}
 	}
 	return slices.Contains(answers, true)

@@ -64,6 +64,11 @@ func deadAgents(s *wire.Status) (list []wire.Finding) {
 			f.Grade = wire.GradeWrong
 			f.Remedy, f.Command = remedyForData(instances)
 		}
+
+		// An agent that has missed an upgrade may run, and still look dead.
+		if m.Version != "" && m.Version != s.Version {
+			f.Remedy = fmt.Sprintf("It last ran version %s: upgrade it if that is older than %s. %s", m.Version, s.Version, f.Remedy)
+		}
 		list = append(list, f)
 	}
 	return list

@@ -59,3 +59,18 @@ func TestFindingsOfANodeWithAnInstance(t *testing.T) {
 		}
 	}
 }
+
+func TestDeadAgentOfAnotherVersionIsToBeUpgraded(t *testing.T) {
+	for version, want := range map[string]string{
+		"v1.0.0": "It last ran version v1.0.0: upgrade it if that is older than v2.0.0. Start it.",
+		"v2.0.0": "Start it.",
+		"":       "Start it.",
+	} {
+		s := statusWith("process", wire.StorageSpec{}, false)
+		s.Version, s.Members[1].Version = "v2.0.0", version
+
+		if got := deadAgents(s); len(got) != 1 || !strings.HasPrefix(got[0].Remedy, want) {
+			t.Errorf("version %q: got %+v, want a remedy that begins with %q", version, got, want)
+		}
+	}
+}
