@@ -55,7 +55,7 @@ func New(cfg Config) (*Driver, error) {
 	if err := cfg.complete(); err != nil {
 		return nil, err
 	}
-	boot, err := bootID()
+	boot, err := bootID(os.DirFS("/proc"))
 	if err != nil {
 		return nil, err
 	}

@@ -65,12 +65,23 @@ func readStat(pid int) (procStat, error) {
 	return s, errors.Join(errs[:]...)
 }
 
-func bootID() (string, error) {
-	b, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	if err != nil {
-		return "", fmt.Errorf("read the machine's boot ID: %w", err)
+// bootID returns what tells this boot from others. proc is the file system at /proc.
+func bootID(proc fs.FS) (string, error) {
+	id, err := fs.ReadFile(proc, "sys/kernel/random/boot_id")
+	if err == nil {
+		return strings.TrimSpace(string(id)), nil
 	}
-	return strings.TrimSpace(string(b)), nil
+
+	// gVisor may have no ID. The time of the boot is the second choice, because Linux moves it with the clock.
+	if errors.Is(err, fs.ErrNotExist) {
+		stat, _ := fs.ReadFile(proc, "stat")
+		for line := range strings.Lines(string(stat)) {
+			if strings.HasPrefix(line, "btime ") {
+				return strings.TrimSpace(line), nil
+			}
+		}
+	}
+	return "", fmt.Errorf("read the machine's boot ID in /proc: %w", err)
 }
 
 // alive reports whether the process with the given identity still runs. If the process is
