@@ -83,6 +83,12 @@ def test_client_connects_with_tls_and_tokens(
         framedb.connect()
 
 
+def test_token_in_place_of_its_file_is_not_shown() -> None:
+    with pytest.raises(framedb.InvalidArgumentError, match="looks like a token") as refusal:
+        framedb.connect("127.0.0.1:1", token_file="fdb_SECRET")
+    assert "SECRET" not in str(refusal.value)
+
+
 def test_address_gives_the_token_and_never_shows_it(secured_agent: tuple[Agent, Path], tmp_path: Path) -> None:
     agent, files = secured_agent
     (tmp_path / "token").write_text("the-token-that-is-replaced")

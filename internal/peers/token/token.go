@@ -4,7 +4,9 @@
 package token
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"strings"
 	"sync"
@@ -12,6 +14,9 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/text/textfile"
 )
+
+// Prefix lets people, programs and secret scanners recognize a generated token.
+const Prefix = "fdb_"
 
 // File is a file that contains only a token. It is safe for concurrent use.
 type File struct {
@@ -40,6 +45,9 @@ func Fixed(token string) *File { return &File{token: token} }
 
 func read(path string) (string, error) {
 	text, err := textfile.Read(path)
+	if errors.Is(err, fs.ErrNotExist) && strings.HasPrefix(path, Prefix) {
+		return "", errors.New("no such file, and its name looks like a token: save the token in a file, and give that file's path")
+	}
 	if err != nil {
 		return "", err
 	}

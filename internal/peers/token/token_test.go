@@ -126,3 +126,10 @@ func TestInvalidTokenFilesAreRefused(t *testing.T) {
 		t.Errorf("without a path: %v, %v", f, err)
 	}
 }
+
+func TestTokenInPlaceOfItsFileIsNotShown(t *testing.T) {
+	_, err := token.Open(token.Prefix + "SECRET")
+	if !errors.Is(err, wire.ErrInvalidArgument) || strings.Contains(err.Error(), "SECRET") {
+		t.Errorf("got %v, want a refusal without the token", err)
+	}
+}

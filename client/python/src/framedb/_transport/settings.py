@@ -221,6 +221,10 @@ def read_token(path: str) -> str:
     """Return the API token that a file holds, and nothing for no file."""
     if not path:
         return ""
+    if path.startswith("fdb_") and not os.path.exists(path):  # the prefix of a generated token
+        problem = "no such file, and its name looks like a token"
+        raise invalid("FRAMEDB_TOKEN_FILE", f"{problem}: save the token in a file, and give that file's path")
+
     words = _read_secret("FRAMEDB_TOKEN_FILE", path).split()
     if len(words) != 1:
         raise invalid("FRAMEDB_TOKEN_FILE", f"{path} has {len(words)} words: it must hold the token and nothing else")
