@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"html"
-	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -81,25 +80,45 @@ func openPage(ctx context.Context, s *command.Session, noBrowser bool) error {
 
 // pageAddress prefers the address in use, because a proxy or a tunnel may be the only way to the agent.
 func pageAddress(ctx context.Context, s *command.Session) (string, error) {
-	if first, _, _ := strings.Cut(agentaddr.Printable(s.ChosenAddr), ","); strings.HasPrefix(first, "http://") || strings.HasPrefix(first, "https://") {
-		return strings.TrimSuffix(first, "/") + "/", nil
-	}
-
-	status, err := s.Client.Status(ctx)
-	if err != nil {
-		return "", err
-	}
-
-	i := slices.IndexFunc(status.Members, func(m wire.Member) bool { return m.Name == status.Node })
-	if i < 0 {
-		return "", wire.Errorf(wire.CodeUnavailable, "the agent does not know its own address yet: try again")
-	}
-
-	page := url.URL{Scheme: "http", Host: status.Members[i].Address, Path: "/"}
+	scheme := "http://"
 	if os.Getenv(client.EnvCACert) != "" && !s.UsesPersonal() {
-		page.Scheme = "https"
+		scheme = "https://"
 	}
-	return page.String(), nil
+
+	addr, _, _ := strings.Cut(agentaddr.Printable(s.ChosenAddr), ",")
+	if s.UsesPersonal() || strings.HasPrefix(addr, "unix:") {
+		member, err := memberForLogin(ctx, s.Client)
+		if err != nil {
+			return "", err
+		}
+		addr = member.Address
+	}
+
+	if !strings.Contains(addr, "://") {
+		addr = scheme + addr
+	}
+	return strings.TrimSuffix(addr, "/") + "/", nil
+}
+
+// memberForLogin returns an agent that accepts the caller's login.
+func memberForLogin(ctx context.Context, c *client.Client) (wire.Member, error) {
+	status, err := c.Status(ctx)
+	accepts := func(m wire.Member) bool { return m.Name == status.Node }
+
+	// A narrow token may only list the agents, and its login works at each.
+	if errors.Is(err, wire.ErrForbidden) {
+		status.Members, err = c.Agents(ctx)
+		accepts = func(m wire.Member) bool { return m.Alive }
+	}
+	if err != nil {
+		return wire.Member{}, err
+	}
+
+	i := slices.IndexFunc(status.Members, accepts)
+	if i < 0 {
+		return wire.Member{}, wire.Errorf(wire.CodeUnavailable, "the agent does not know its own address yet: try again")
+	}
+	return status.Members[i], nil
 }
 
 // loginOf returns the secret that logs the caller's browser in, or "" if it needs none. folder is the user's own.

@@ -42,7 +42,7 @@ form http://NAME:TOKEN@host:5000. For S3, NAME is the access key and the token i
 
 With --instances or --sources, the token reaches only what they match. Patterns may have
 * ? and [a-z].`,
-		Example: `  sudo framedb token create ada --role admin > ada.token
+		Example: `  (umask 077; sudo framedb token create ada --role admin > ada.token)
   framedb token create trainer --role reader --instances 'corpus,models'
   framedb token create detector --role consumer --sources 'gate-*' --groups detector`,
 		RunE: a.Run(func(ctx context.Context, s *command.Session, args []string) error {

@@ -98,7 +98,7 @@ func (r *report) clean(c Check) bool {
 const inPod = "kubectl -n framedb exec ds/framedb-agent -- framedb doctor"
 
 func (r *report) noAgent(f *facts) {
-	if errors.Is(f.unreachableErr, wire.ErrUnauthorized) {
+	if errors.Is(f.unreachableErr, wire.ErrUnauthorized) || errors.Is(f.unreachableErr, wire.ErrForbidden) {
 		r.unknown(CheckAgent, "set FRAMEDB_TOKEN_FILE to a file with a token from framedb token create, or run this as root on a node with an agent", "%s", f.unreachableErr)
 		return
 	}

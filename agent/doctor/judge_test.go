@@ -218,9 +218,11 @@ func TestDiagnoseRunsOtherChecksWithoutAgent(t *testing.T) {
 }
 
 func TestAgentThatRequiresTokenIsUnknown(t *testing.T) {
-	f := &facts{unreachableErr: fmt.Errorf("status: %w", wire.ErrUnauthorized), programs: errors.New("redis-server is not in PATH")}
-	if got := diagnose(f); len(got) != 1 || got[0].Verdict != Unseen || got[0].Remedy == "" {
-		t.Errorf("%+v", got)
+	for _, refusal := range []error{wire.ErrUnauthorized, wire.ErrForbidden} {
+		f := &facts{unreachableErr: fmt.Errorf("status: %w", refusal), running: true, programs: errors.New("redis-server is not in PATH")}
+		if got := diagnose(f); len(got) != 1 || got[0].Verdict != Unseen || got[0].Remedy == "" {
+			t.Errorf("%v: got %+v, want one finding that is unseen", refusal, got)
+		}
 	}
 }
 
