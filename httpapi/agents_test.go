@@ -88,7 +88,7 @@ func TestForwardedCallerKeepsItsRoleAndPatterns(t *testing.T) {
 	}
 }
 
-var onlyForAgents = regexp.MustCompile(`^/v1/framedbs/[^/]+/(bodies/.*|folder|drain|job-link|linked-file|link-scan)$`)
+var onlyForAgents = regexp.MustCompile(`^/v1/(framedbs|tokens)/[^/]+/(bodies/.*|folder|drain|job-link|linked-file|link-scan|withdraw)$`)
 
 func TestRoutesOfAgentsTakeOnlyTheSecret(t *testing.T) {
 	a, _, _ := withTokens(t, tokenFile, withSecret(t, agentSecret))

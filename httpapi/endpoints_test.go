@@ -207,6 +207,7 @@ func endpoints() []endpoint {
 		{method: "GET", route: "/v1/framedbs/:framedb_id/linked-file", path: "/v1/framedbs/disk-1/linked-file", status: 403},
 		{method: "POST", route: "/v1/framedbs/:framedb_id/link-scan", path: "/v1/framedbs/disk-1/link-scan", status: 403},
 		{method: "POST", route: "/v1/framedbs/:framedb_id/drain", path: "/v1/framedbs/disk-1/drain", status: 403},
+		{method: "POST", route: "/v1/tokens/:name/withdraw", path: "/v1/tokens/any/withdraw", status: 403},
 		{method: "GET", route: "/v1/jobs", path: "/v1/jobs", status: 200},
 		{method: "GET", route: "/v1/jobs/:bucket/:name", path: "/v1/jobs/corpus/embed", status: 404},
 		{method: "DELETE", route: "/v1/jobs/:bucket/:name", path: "/v1/jobs/corpus/embed", status: 404},

@@ -2870,6 +2870,17 @@ paths:
       description: anonymous_role does not allow this route.
       parameters: *keyed
       responses: {'200': {description: the former token without its value, content: *token}, default: *failure}
+  /v1/tokens/{name}/withdraw:
+    parameters: [{name: name, in: path, required: true, schema: *tokenName}]
+    post:
+      operationId: withdrawToken
+      tags: [tokens]
+      summary: Refuse a removed token at this agent (only for agents)
+      description: The caller proves that it has the agents' secret. Others get 403, whatever their token.
+      parameters: [{name: index, in: query, description: "the removal's index in Raft's log", schema: {type: integer}}]
+      responses:
+        '200': {description: the agent refuses the token}
+        default: *failure
   /v1/login:
     post:
       operationId: login

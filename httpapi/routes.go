@@ -235,6 +235,7 @@ func (s *Server) v1Routes() []web.Route {
 		web.Admin.Get("/v1/tokens", s.resources.ListTokens),
 		web.Admin.Post("/v1/tokens", web.Strict(s.resources.CreateToken, "name", "role")),
 		web.Admin.Delete("/v1/tokens/:name", s.resources.RemoveToken),
+		web.Anyone.Post("/v1/tokens/:name/withdraw", s.resources.WithdrawToken).OnlyForAgents(),
 		web.Reader.Post("/v1/login", s.resources.Login).WithoutBody().Narrow(web.AnyScope).ForConsumers(),
 	}
 }

@@ -57,7 +57,8 @@ var (
 	// These need no token, and refuse every caller who lacks another proof.
 	withOwnGuard = []string{"GET /v1/credentials", "GET /v1/framedbs/:framedb_id/bodies/:body", "PUT /v1/framedbs/:framedb_id/bodies/:body", "GET /v1/framedbs/:framedb_id/job-link",
 		"GET /v1/framedbs/:framedb_id/linked-file", "POST /v1/framedbs/:framedb_id/link-scan", "PUT /v1/framedbs/:framedb_id/bodies/:body/record",
-		"PUT /v1/framedbs/:framedb_id/bodies/:body/link", "GET /v1/framedbs/:framedb_id/folder", "POST /v1/framedbs/:framedb_id/drain"}
+		"PUT /v1/framedbs/:framedb_id/bodies/:body/link", "GET /v1/framedbs/:framedb_id/folder", "POST /v1/framedbs/:framedb_id/drain",
+		"POST /v1/tokens/:name/withdraw"}
 	forReaders = []string{
 		"POST /cluster/getClusterInfo",
 		"POST /discovery/getMaster", "POST /discovery/getSlaves", "POST /discovery/getClusterInfo", "POST /discovery/getClusterMaster",

@@ -99,7 +99,7 @@ func (s *Service) ForwardStream(ctx context.Context, caller *http.Request, to wi
 	return s.sendTo(ctx, caller, to, http.MethodPost, uri, nil)
 }
 
-// sendTo returns the body of a successful response.
+// sendTo returns the body of a successful response. With a nil caller, the agent asks for itself.
 func (s *Service) sendTo(ctx context.Context, caller *http.Request, to wire.NodeName, method, uri string, body any) (io.ReadCloser, error) {
 	node, known := s.cfg.Store.View().Node(to)
 	if !known {
@@ -117,7 +117,9 @@ func (s *Service) sendTo(ctx context.Context, caller *http.Request, to wire.Node
 		return nil, err
 	}
 	req.Header.Set(wire.HeaderDeployment, s.cfg.Store.Deployment())
-	s.cfg.Tokens.Forward(req, caller)
+	if caller != nil {
+		s.cfg.Tokens.Forward(req, caller)
+	}
 	res, err := s.cfg.Others.Do(req)
 	if err != nil {
 		return nil, wire.Errorf(wire.CodeUnavailable, "cannot forward the request: node %q does not answer: %v", to, err)

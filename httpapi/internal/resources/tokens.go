@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/rand"
 	"errors"
+	"math"
 	"slices"
 
 	"github.com/gin-gonic/gin"
@@ -11,11 +12,9 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/peers/token"
 	"github.com/framedb/framedb/raftstore/state"
 )
-
-// tokenPrefix lets people and secret scanners recognize a generated token.
-const tokenPrefix = "fdb_"
 
 // ListTokens lists the created tokens and those of this agent's files, without their values.
 func (s *Service) ListTokens(*gin.Context) (web.Reply, error) {
@@ -30,13 +29,13 @@ func (s *Service) ListTokens(*gin.Context) (web.Reply, error) {
 
 // CreateToken is the only route that returns a token's value.
 func (s *Service) CreateToken(c *gin.Context, in *wire.TokenWithValue) (web.Reply, error) {
-	token := *in
-	token.Value = cmp.Or(in.Value, tokenPrefix+rand.Text())
-	if err := web.FirstError(checkMayChangeTokens(c), s.cfg.Tokens.CheckNew(token)); err != nil {
+	complete := *in
+	complete.Value = cmp.Or(in.Value, token.Prefix+rand.Text())
+	if err := web.FirstError(checkMayChangeTokens(c), s.cfg.Tokens.CheckNew(complete)); err != nil {
 		return web.Reply{}, err
 	}
 
-	if err := s.cfg.Control.ProposeAs(c, state.CreateToken{TokenWithValue: *in}, state.CreateToken{TokenWithValue: token}); err != nil {
+	if err := s.cfg.Control.ProposeAs(c, state.CreateToken{TokenWithValue: *in}, state.CreateToken{TokenWithValue: complete}); err != nil {
 		return web.Reply{}, err
 	}
 
@@ -57,14 +56,29 @@ func (s *Service) RemoveToken(c *gin.Context) (web.Reply, error) {
 		return web.Reply{}, err
 	}
 
-	removed, _, err := control.Propose[wire.Token](s.cfg.Control, c, state.RemoveToken{Name: name})
-	s.cfg.Tokens.ReadStore()
+	removed, index, err := control.Propose[wire.Token](s.cfg.Control, c, state.RemoveToken{Name: name})
+	if err == nil {
+		s.cfg.Control.WithdrawToken(c.Request.Context(), name, index)
+	}
 
 	isInFile := slices.ContainsFunc(s.cfg.Tokens.InFiles(), func(t wire.ListedToken) bool { return t.Name == name })
 	if isInFile && errors.Is(err, wire.ErrNotFound) {
 		err = wire.Errorf(wire.CodeConflict, "the token %q is in api_tokens_file or narrow_tokens_file: delete its line on all agents", name)
 	}
 	return web.Reply{Body: removed}, err
+}
+
+// WithdrawToken serves the agent that has removed a token.
+func (s *Service) WithdrawToken(c *gin.Context) (web.Reply, error) {
+	name, badName := web.PathName[wire.TokenName](c, "name")
+	query, badQuery := web.QueryOf(c)
+	index, badIndex := web.ParseUint(query, "index", 0, 1, math.MaxUint64)
+	if err := web.FirstError(badName, badQuery, badIndex); err != nil {
+		return web.Reply{}, err
+	}
+
+	s.cfg.Tokens.Withdraw(name, index)
+	return web.OK(struct{}{})
 }
 
 // checkMayChangeTokens keeps an anonymous admin from a token, which would outlast anonymous_role and lift its limits.

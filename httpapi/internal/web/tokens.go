@@ -72,6 +72,8 @@ type Tokens struct {
 	mu      sync.Mutex             // held while now is replaced
 	inFiles []tokenLine            // guarded by mu: as of the last valid files
 	stored  []*wire.TokenWithValue // guarded by mu
+	// withdrawn has the Raft index of each removal that the view may lack. It is guarded by mu.
+	withdrawn map[wire.TokenName]uint64
 }
 
 // callers holds the valid tokens.
@@ -111,7 +113,7 @@ func OpenTokens(policy Policy, log *slog.Logger) (*Tokens, error) {
 		log = slog.New(slog.DiscardHandler)
 	}
 
-	t := &Tokens{policy: policy, log: log, loginKey: rand.Text(), hasStore: make(chan struct{})}
+	t := &Tokens{policy: policy, log: log, loginKey: rand.Text(), hasStore: make(chan struct{}), withdrawn: map[wire.TokenName]uint64{}}
 	lines, err := t.read()
 	if err != nil {
 		return nil, wire.Errorf(wire.CodeInvalidArgument, "%v", err)

@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 
@@ -48,7 +49,7 @@ func (t *Tokens) followStore(ctx context.Context) {
 
 // CatchUp waits until the view has the tokens that any agent has created so far. Call it before a token is refused.
 //
-// Errors: the reason why the agent is not ready.
+// Errors: ErrNoLeader, or the reason why the agent is not ready.
 func (t *Tokens) CatchUp(ctx context.Context) error {
 	store := t.store.Load()
 	if store == nil {
@@ -58,8 +59,22 @@ func (t *Tokens) CatchUp(ctx context.Context) error {
 		return err
 	}
 
-	store.Leader.Wait(ctx)
+	// A client goes on to another agent after this error, but not after a refusal.
+	if store.Leader.Try(ctx) != nil && ctx.Err() == nil {
+		return RetryableError(wire.CodeNoLeader, "this agent does not know the token, and cannot ask the leader whether it is new: "+
+			"check the token, or use another agent")
+	}
 	return nil
+}
+
+// Withdraw refuses a stored token whose removal has this index in Raft's log. An agent with a full disk
+// cannot append to its log, and would otherwise keep accepting the token.
+func (t *Tokens) Withdraw(name wire.TokenName, index uint64) {
+	t.mu.Lock()
+	t.withdrawn[name] = max(t.withdrawn[name], index)
+	t.mu.Unlock()
+
+	t.ReadStore()
 }
 
 // ReadStore applies the tokens of this agent's view, unless the agent is not ready.
@@ -72,7 +87,11 @@ func (t *Tokens) ReadStore() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	if rows := store.View().Tokens(); !slices.Equal(rows, t.stored) { // rows are never modified
+	view := store.View()
+	maps.DeleteFunc(t.withdrawn, func(_ wire.TokenName, index uint64) bool { return index <= view.Index() })
+	rows := slices.DeleteFunc(view.Tokens(), func(row *wire.TokenWithValue) bool { return t.withdrawn[row.Name] != 0 })
+
+	if !slices.Equal(rows, t.stored) { // rows are never modified
 		t.stored = rows
 		t.publishLocked(t.Failure())
 	}

@@ -23,6 +23,8 @@ type Limiter struct {
 	lock    chan struct{} // holds an element while a caller uses the fields below
 	// served is the time up to which callers need no further request.
 	served time.Time
+	// failure is the result of the latest request.
+	failure error
 }
 
 // New returns a Limiter. catchUp waits until the store contains all changes that were
@@ -34,21 +36,32 @@ func New(catchUp func(context.Context) error) *Limiter {
 // Wait returns when the store contains all changes that were acknowledged before the call.
 // It also returns if the leader cannot be reached or ctx ends, and the caller then answers
 // from the state that it has.
-func (l *Limiter) Wait(ctx context.Context) {
+func (l *Limiter) Wait(ctx context.Context) { _ = l.Try(ctx) }
+
+// Try is like [Limiter.Wait], and returns an error if the store may still lack changes.
+func (l *Limiter) Try(ctx context.Context) error {
 	arrived := time.Now()
 	select {
 	case l.lock <- struct{}{}:
 		defer func() { <-l.lock }()
 	case <-ctx.Done():
-		return
+		return ctx.Err()
 	}
-	if arrived.Before(l.served) || !retry.Sleep(ctx, time.Until(l.served.Add(minInterval))) {
-		return
+
+	if arrived.Before(l.served) {
+		return l.failure
 	}
+	if !retry.Sleep(ctx, time.Until(l.served.Add(minInterval))) {
+		return ctx.Err()
+	}
+
 	l.served = time.Now()
 	shared, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout) // others rely on it
 	defer cancel()
-	if l.catchUp(shared) != nil && shared.Err() != nil {
+
+	l.failure = l.catchUp(shared)
+	if l.failure != nil && shared.Err() != nil {
 		l.served = time.Now() // those who came meanwhile do not wait a second time
 	}
+	return l.failure
 }

@@ -2,6 +2,7 @@ package security
 
 import (
 	"bufio"
+	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -101,6 +102,66 @@ func TestCreatedTokenServesAllAgentsAndShowsNowhere(t *testing.T) {
 			t.Errorf("the token %s was shown", secret)
 		}
 	}
+}
+
+func TestNarrowTokenOpensTheWebUI(t *testing.T) {
+	t.Parallel()
+	d := agenttest.NewDeployment(t, 1)
+	d.StartReady()
+	a := d.Agents[0]
+	token := output(t, a, "token create trainer --role reader --instances corpus")
+	_, port, _ := strings.Cut(a.Addr(), ":")
+
+	// The address in use may be a tunnel, so the page has that address.
+	for addr, want := range map[string]string{
+		"trainer:" + token + "@" + a.Addr():                                 a.Addr(),
+		"trainer:" + token + "@[::ffff:" + a.Host + "]:" + port:             "[::ffff:" + a.Host + "]:" + port,
+		"unix://" + a.Dir + "/agent.sock,trainer:" + token + "@" + a.Addr(): a.Addr(),
+	} {
+		page := output(t, a, "open --no-browser --addr "+addr)
+		if _, login, _ := strings.Cut(page, "http://"+want+"/#token="); statusWith(a, login) != http.StatusOK {
+			t.Errorf("got %q, want an address that logs in at %s", page, want)
+		}
+	}
+}
+
+func TestAgentWithAFullDiskFollowsTheTokens(t *testing.T) {
+	t.Parallel()
+	d := agenttest.NewDeployment(t, 2)
+	d.StartReady()
+	first := d.Agents[0]
+	full := d.Add("n3")
+	full.LimitDisk("16m")
+	full.StartReady()
+
+	leaver := output(t, first, "token create leaver --role reader")
+	awaitStatus := func(token string, want int) {
+		t.Helper()
+		polltest.Until(t, "the status "+http.StatusText(want), polltest.Holds(func() bool { return statusWith(full, token) == want }))
+	}
+	awaitStatus(leaver, http.StatusOK)
+
+	// These tokens fill the space that the log has allocated in advance.
+	filler := full.FillDisk()
+	patterns := strings.Repeat(strings.Repeat("x", 29)+",", 2000) + "x"
+	for i := range 20 {
+		output(t, first, fmt.Sprintf("token create large-%d --role reader --instances %s", i, patterns))
+	}
+
+	newcomer := output(t, first, "token create newcomer --role reader")
+	if got := statusWith(full, newcomer); got != http.StatusServiceUnavailable {
+		t.Errorf("a new token: got %d, want 503", got)
+	}
+	first.Framedb("bucket list --addr newcomer:"+newcomer+"@"+full.Addr()+","+first.Addr(), 0)
+
+	// The agent cannot tell a removed token from a new one, so it answers both alike.
+	first.Framedb("token remove leaver", 0)
+	awaitStatus(leaver, http.StatusServiceUnavailable)
+
+	again := output(t, first, "token create leaver --role reader")
+	agenttest.Must(t, os.Remove(filler))
+	awaitStatus(again, http.StatusOK)
+	awaitStatus(leaver, http.StatusUnauthorized)
 }
 
 func TestAnonymousRoleIsMentioned(t *testing.T) {
