@@ -2,6 +2,7 @@ package raftstore
 
 import (
 	"errors"
+	"maps"
 	"os"
 	"path/filepath"
 	"testing"
@@ -17,7 +18,7 @@ func TestReadStoredReplaysTheSnapshotAndTheLog(t *testing.T) {
 	propose(t, ctx, s, "", mapping("in-the-snapshot"))
 	snapshotNow(t, s)
 	propose(t, ctx, s, "", mapping("in-the-log"))
-	deployment := s.Deployment()
+	deployment, addrs := s.Deployment(), map[wire.NodeName]string{s.cfg.Node: s.Addr()}
 
 	if _, err := ReadStored(dir); !errors.Is(err, wire.ErrConflict) {
 		t.Errorf("while the store is open: got %v, want ErrConflict", err)
@@ -30,6 +31,9 @@ func TestReadStoredReplaysTheSnapshotAndTheLog(t *testing.T) {
 	}
 	if got := stored.View.CountMappings(); got != 2 || stored.Deployment != deployment {
 		t.Errorf("got %d mappings of deployment %q, want 2 of %q", got, stored.Deployment, deployment)
+	}
+	if !maps.Equal(stored.RaftAddrs, addrs) {
+		t.Errorf("got the addresses %v, want %v", stored.RaftAddrs, addrs)
 	}
 
 	// Half of the state could hide a node.

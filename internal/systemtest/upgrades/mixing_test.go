@@ -50,6 +50,7 @@ func TestNewAgentWaitsUntilAllOldOnesHaveStopped(t *testing.T) {
 	agenttest.Must(t, n1.WaitReady())
 
 	install(t, n1, agenttest.Binary())
+	awaitRefusal(t, n1, "the older agents on n2, n3 have")
 	install(t, n2, agenttest.Binary())
 	awaitRefusal(t, n1, "the older agents on n3 have")
 	awaitRefusal(t, n2, "the older agents on n3 have")
