@@ -126,7 +126,7 @@ func TestBadNamesInPathsAreRejected(t *testing.T) {
 			if e.route == "/v1/nodes/:name/label" {
 				kind = "nodeName"
 			}
-			if e.route == "/v1/tokens/:name" {
+			if strings.HasPrefix(e.route, "/v1/tokens/:name") {
 				kind = "token"
 			}
 			if e.route == "/v1/groups/:name" {

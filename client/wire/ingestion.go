@@ -66,8 +66,8 @@ type IngestionSpec struct {
 	Queue *IngestQueue `json:"queue,omitempty"`
 	// Directory makes an agent read frames from a directory on its node.
 	Directory *IngestDirectory `json:"directory,omitempty"`
-	// Camera makes an agent decode a network camera. All registered agents must support it, and
-	// the following fields.
+
+	// Camera makes an agent decode a network camera.
 	Camera *IngestCamera `json:"camera,omitempty"`
 	// FPS is the highest rate at which the camera's frames are kept. 0 keeps all.
 	FPS float64 `json:"fps,omitempty"`
@@ -125,8 +125,8 @@ type IngestDirectory struct {
 	Done string `json:"done,omitempty"`
 	// Delete confirms that the files are deleted. See [IngestionSpec.CheckDeletion].
 	Delete bool `json:"delete,omitempty"`
-	// Subfolders includes the directories below Path, such as one for each day. All registered
-	// agents must support it.
+
+	// Subfolders includes the directories below Path, such as one for each day.
 	Subfolders bool `json:"subfolders,omitempty"`
 	// Format says what the files are. By default, they hold pictures or frames.
 	Format DirectoryFormat `json:"format,omitempty"`

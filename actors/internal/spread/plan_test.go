@@ -32,6 +32,9 @@ func stop(ms members, ordinals ...int) {
 
 func silence(m *member) { m.silent, m.Claim, m.Follows = errors.New("no answer"), nil, wire.Endpoint{} }
 
+// backUp gives a member files with keys and no stamp, which were changed at some second.
+func backUp(m *member, second int64) { m.BackedUp, m.Copy.HasKeys = time.Unix(second, 0), true }
+
 func remove(m *member) { m.removed, m.PartState = true, deploy.PartState{} }
 
 func describe(s startPlan) string {
@@ -75,11 +78,12 @@ func TestStart(t *testing.T) {
 		{"the newest backup replaces a removed master", func(ms members) {
 			stop(ms, 1, 2)
 			remove(&ms[0])
-			ms[1].BackedUp, ms[2].BackedUp = time.Unix(1, 0), time.Unix(2, 0)
+			backUp(&ms[1], 1)
+			backUp(&ms[2], 2)
 		}, "1:watch-c5 2:watch-c5"},
 		{"a master with an empty disk yields to a backup", func(ms members) {
 			stop(ms, 0, 1, 2)
-			ms[1].BackedUp = time.Unix(1, 0)
+			backUp(&ms[1], 1)
 		}, "0:watch-b5 1:watch-b5 2:watch-b5"},
 		{"running replicas are left to Sentinel", func(ms members) { remove(&ms[0]) }, ""},
 		{"a former master at a new address", func(ms members) {

@@ -3,7 +3,6 @@ package spread
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
@@ -14,7 +13,7 @@ import (
 func backedUp() (members, *wire.Cluster) {
 	ms := healthy()
 	for i := range ms {
-		ms[i].BackedUp = time.Unix(1, 0)
+		backUp(&ms[i], 1)
 	}
 	return ms, &wire.Cluster{Name: "x", ClusterSpec: wire.ClusterSpec{Backup: true}}
 }
