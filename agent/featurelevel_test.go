@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"testing"
@@ -76,4 +77,20 @@ func TestFeatureLevelOfANewerDeploymentIsRefused(t *testing.T) {
 		t.Error("the actors may start, want them to wait")
 	default:
 	}
+}
+
+func TestAgentWaitsUntilItHasAppliedTheLevel(t *testing.T) {
+	t.Parallel()
+	a := newLeader(t)
+	a.hasLevel = make(chan struct{})
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+
+	if err := awaitAppliedLevel(ended, a); err == nil || a.awaitLevel(ended) {
+		t.Errorf("got %v, want that both waits last until their context ends", err)
+	}
+
+	_, err := a.store.Propose(t.Context(), "", state.RecordFeatureLevel{Level: int(feature.Latest)})
+	agenttest.Must(t, err)
+	agenttest.Must(t, awaitAppliedLevel(t.Context(), a))
 }

@@ -144,7 +144,7 @@ func (p *waitingPage) explain(a *agent, old []string) {
 		names += fmt.Sprintf(" and %d more", more)
 	}
 
-	remedy := "Stop the agents there, or install this version there too"
+	remedy := "To end the wait, install this version there too"
 	if a.cfg.Driver == config.KubernetesDriver {
 		remedy = fmt.Sprintf("Replace all pods at once: kubectl -n %s delete pods -l app=framedb-agent", a.cfg.Namespace)
 	}
