@@ -4,12 +4,15 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/iotest"
 	"testing/synctest"
 	"time"
 
 	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 // slowBytes returns 64 KiB in every quarter of a second of the bubble's clock, for ten seconds.
@@ -75,5 +78,33 @@ func TestUploadEndsWhenItsAgentFreezes(t *testing.T) {
 			t.Error("got an answer, want an error")
 		}
 		expectWithin(t, "the end of a small upload", start, 2*time.Second)
+	})
+}
+
+func TestUploadOutlastsSingleProbesThatABusyAgentMisses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork(t)
+		busy := n.addDeployment(addrA, addrB)[0]
+		busy.script = append(busy.script, func(_ http.ResponseWriter, r *http.Request) { retry.Sleep(r.Context(), 10*time.Second) })
+		c := n.client(t, client.Config{}, addrA)
+		mustAnswer(t, c)
+
+		var probes atomic.Int32
+		busy.unready = func(w http.ResponseWriter, r *http.Request) {
+			if probes.Add(1)%2 == 1 {
+				<-r.Context().Done()
+			}
+			ok(wire.HealthReport{Status: "ready"})(w, r)
+		}
+
+		res, err := (&http.Client{Transport: c.Transport()}).Post("http://agent/transfer", "", strings.NewReader("small"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		res.Body.Close()
+
+		if got := probes.Load(); got < 4 {
+			t.Errorf("got %d probes, want several", got)
+		}
 	})
 }

@@ -95,17 +95,23 @@ func markDead(ctx context.Context, deadAfter map[*agent]time.Time) {
 // guard returns a context that is canceled with errSilent if c becomes unresponsive.
 // It checks every interval until release is called.
 func (a *agents) guard(ctx context.Context, c *agent, interval time.Duration) (guarded context.Context, release func()) {
-	return a.guardTransfer(ctx, c, interval, nil)
+	return a.guardTransfer(ctx, c, interval, nil, func() bool { return true })
 }
 
-// guardTransfer is like guard, but takes moving bytes for a response.
-func (a *agents) guardTransfer(ctx context.Context, c *agent, interval time.Duration, bytes *flow) (guarded context.Context, release func()) {
+// guardTransfer is like guard, but takes moving bytes for a response. While the call cannot be
+// repeated, c must stay silent for contactTimeout: giving up fails that call, and a busy agent may miss one probe.
+func (a *agents) guardTransfer(ctx context.Context, c *agent, interval time.Duration, bytes *flow,
+	isRepeatable func() bool) (guarded context.Context, release func()) {
 	guarded, cancel := context.WithCancelCause(ctx)
 	var checks sync.WaitGroup
 	checks.Go(func() {
-		for retry.Sleep(guarded, interval) {
+		for heard := time.Now(); retry.Sleep(guarded, interval); {
 			// The bytes may move again while the probe waits.
-			if !bytes.isMoving() && a.unresponsive(guarded, c) && !bytes.isMoving() {
+			isSilent := !bytes.isMoving() && a.unresponsive(guarded, c) && !bytes.isMoving()
+
+			if !isSilent {
+				heard = time.Now()
+			} else if isRepeatable() || time.Since(heard) >= contactTimeout {
 				cancel(errSilent)
 			}
 		}

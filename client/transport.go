@@ -65,7 +65,11 @@ func mayRepeat(req *http.Request, body *upload, err error) bool {
 	if body != nil {
 		return body.takeBack()
 	}
-	return req.Method == http.MethodGet || req.Method == http.MethodHead || !mayHaveApplied(err)
+	return isRead(req) || !mayHaveApplied(err)
+}
+
+func isRead(req *http.Request) bool {
+	return req.Method == http.MethodGet || req.Method == http.MethodHead
 }
 
 // try makes one attempt. For a refusal it returns both the response, which holds no connection,
@@ -77,7 +81,9 @@ func (t agentTransport) try(a *agent, original *http.Request, body *upload) (*ht
 	}
 
 	moved := &flow{longest: t.client.cfg.Timeout}
-	ctx, release := t.client.agents.guardTransfer(original.Context(), a, guardInterval, moved)
+	ctx, release := t.client.agents.guardTransfer(original.Context(), a, guardInterval, moved, func() bool {
+		return isRead(original) || (body != nil && !body.hasBegun())
+	})
 
 	// The copy shares the trailer, which the caller fills at the end of the body.
 	req := original.WithContext(ctx)
@@ -187,6 +193,12 @@ func (u *upload) newLoan(moved *flow) *bodyLoan {
 func (u *upload) takeBack() bool {
 	loan := u.loan.Load()
 	return loan == nil || loan.settle(loanEnded)
+}
+
+// hasBegun reports whether an attempt has read from the body.
+func (u *upload) hasBegun() bool {
+	loan := u.loan.Load()
+	return loan != nil && loan.state.Load() == loanRead
 }
 
 // release closes a body that no attempt has read. An attempt that has read it closes it.
