@@ -35,8 +35,12 @@ func TestPythonGetsPastAnOlderAgentByThePrintedCommand(t *testing.T) {
 	u := newUserWithOlderAgent(t)
 	t.Parallel()
 
+	// python3 may be a script, which would not run with this user's PATH.
+	python, err := exec.Command("python3", "-c", "import sys; print(sys.executable, end='')").Output()
+	agenttest.Must(t, err)
+
 	u.followRefusal(func() error {
-		cmd := exec.CommandContext(t.Context(), "python3", "-B", "-c", "import framedb; framedb.connect('personal', retry_for=120).clusters()")
+		cmd := exec.CommandContext(t.Context(), string(python), "-B", "-c", "import framedb; framedb.connect('personal', retry_for=120).clusters()")
 		cmd.Env = append(u.env, "PYTHONPATH="+agenttest.RepoPath(t, "client/python/src"))
 		_, err := agenttest.Output(cmd)
 		return err
