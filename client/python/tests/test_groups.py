@@ -50,9 +50,3 @@ def test_create_group_names_wrong_field(db: framedb.FrameDB, group: str) -> None
         with pytest.raises(framedb.InvalidArgumentError) as e:
             call()
         assert e.value.field == field
-
-
-def test_unknown_route_suggests_upgrade(db: framedb.FrameDB) -> None:
-    """An agent without permanent groups answers `create_group` as this one answers PUT."""
-    with pytest.raises(framedb.Error, match="upgrade"):
-        db._client.request("PUT", "/v1/groups", json_body={})

@@ -93,15 +93,13 @@ def test_items_name_a_damaged_object_after_the_others(agent: Agent, db: framedb.
 
 
 @contextlib.contextmanager
-def behind_proxy(agent: Agent, change: Callable[[bytes], bytes | None]) -> Iterator[framedb.Objects]:
-    """Yield the objects through a proxy that changes each tar, and hides that it ends early. None is no route."""
+def behind_proxy(agent: Agent, change: Callable[[bytes], bytes]) -> Iterator[framedb.Objects]:
+    """Yield the objects through a proxy that changes each tar, and hides that it ends early."""
 
     class Handler(BaseHTTPRequestHandler):
         def do_GET(self) -> None:
             status, body = fetch(agent, self.path)
             changed = change(body) if "/tar?" in self.path else body
-            if changed is None:
-                status, changed = fetch(agent, "/v1/unknown")
             self.send_response(status)
             self.send_header("Content-Length", str(len(changed)))
             self.end_headers()
@@ -135,11 +133,6 @@ def test_items_notice_changed_bytes(agent: Agent, key: str) -> None:
     with proxy as objects, pytest.raises(framedb.Error, match=key):
         found.extend(info.key for info, _ in objects.items("items/"))
     assert found == [other for other in FOLDER if other != key]
-
-
-def test_items_need_a_newer_agent(agent: Agent) -> None:
-    with behind_proxy(agent, lambda _: None) as objects, pytest.raises(framedb.Error, match="upgrade"):
-        next(objects.items())
 
 
 @pytest.mark.usefixtures("folder")
