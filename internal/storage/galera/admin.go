@@ -79,7 +79,8 @@ type Status struct {
 // Status asks the server.
 func (a *Admin) Status(ctx context.Context) (Status, error) {
 	values, err := sqlconn.Show(ctx, a.db, "SHOW GLOBAL STATUS WHERE Variable_name IN ('wsrep_cluster_status', 'wsrep_local_state',"+
-		" 'wsrep_local_state_uuid', 'wsrep_last_committed', 'wsrep_incoming_addresses', 'wsrep_cluster_conf_id', 'wsrep_cluster_size')")
+		" 'wsrep_local_state_uuid', 'wsrep_last_committed', 'wsrep_incoming_addresses', 'wsrep_cluster_conf_id', 'wsrep_cluster_size',"+
+		" 'wsrep_cluster_weight')")
 	if err != nil {
 		return Status{}, err
 	}
@@ -101,16 +102,33 @@ func (a *Admin) Status(ctx context.Context) (Status, error) {
 	}
 
 	s.ViewID, _ = strconv.ParseInt(values["wsrep_cluster_conf_id"], 10, 64)
-	for address := range strings.SplitSeq(values["wsrep_incoming_addresses"], ",") {
-		name, _, _ := strings.Cut(address, ":")
-		s.View = append(s.View, wire.NodeName(name))
+	s.View = namesIn(values["wsrep_incoming_addresses"])
+	size := values["wsrep_cluster_size"]
+
+	// Galera skips a view that came with a full copy, and keeps the names of the view before. The weight
+	// counts the members that it reaches now, so it tells this case from a change that is under way.
+	if size != strconv.Itoa(len(s.View)) && size == values["wsrep_cluster_weight"] {
+		var addresses string
+		const stored = "SELECT GROUP_CONCAT(node_incoming_address) FROM mysql.wsrep_cluster_members"
+		if err := a.db.QueryRowContext(ctx, stored).Scan(&addresses); err != nil {
+			return Status{}, err
+		}
+		s.View = namesIn(addresses)
 	}
 
 	// The names change first. The size and the ID follow once the server has applied all that came before.
-	if values["wsrep_cluster_size"] != strconv.Itoa(len(s.View)) {
+	if size != strconv.Itoa(len(s.View)) {
 		return Status{}, errors.New("its view is changing")
 	}
 	return s, nil
+}
+
+func namesIn(addresses string) (names []wire.NodeName) {
+	for address := range strings.SplitSeq(addresses, ",") {
+		name, _, _ := strings.Cut(address, ":")
+		names = append(names, wire.NodeName(name))
+	}
+	return names
 }
 
 const rejectQueries = "SET GLOBAL wsrep_reject_queries=ALL_KILL"
