@@ -3,6 +3,7 @@ package actors
 import (
 	"context"
 
+	"github.com/framedb/framedb/actors/instance"
 	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/actors/internal/member"
 	"github.com/framedb/framedb/actors/routing"
@@ -14,11 +15,16 @@ import (
 
 // loops returns the children of the node actor that belong to no item.
 func (a *Actors) loops() []*job.Loop {
+	guard := &instance.CopyGuard{
+		Node: a.cfg.Node, View: a.cfg.Store.View, Alive: a.cfg.Alive,
+		Password: a.cfg.Driver.Password(), Sentinels: a.sentinels, Logger: a.log,
+	}
 	all := []*job.Loop{
 		{Part: crashlog.Items, Run: a.watch},
 		{Part: crashlog.Dispatch, Run: (&dispatcher{Store: a.cfg.Store, records: a.records}).run},
 		{Part: crashlog.Assigner, Run: func(ctx context.Context) { (&assigner{Actors: a}).run(ctx) }},
 		{Part: crashlog.CleanUp, Run: a.cleanUp},
+		{Part: crashlog.CopyGuard, Run: guard.Run},
 	}
 	if a.runner != nil {
 		all = append(all, &job.Loop{Part: crashlog.Members, Run: a.runner.Run})

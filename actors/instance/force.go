@@ -32,7 +32,7 @@ func (p *planner) namedAndActing() *Member {
 }
 
 // needsForce reports whether the request asks for more than an ordinary hand-over can do: the
-// cluster has no master, or the requested one runs with data that the others refuse to copy.
+// cluster has no master, or the requested one runs with data that the others must not copy.
 func (p *planner) needsForce() bool {
 	h := p.Handover
 	if !h.force || h.From != "" || p.Seen.Err != nil {
@@ -40,7 +40,7 @@ func (p *planner) needsForce() bool {
 	}
 
 	master, record := p.namedAndActing(), newest.RecordOf(&p.Cluster)
-	if master == nil {
+	if master == nil || (master.ID == h.To && len(p.heldCopies(master).AtRisk) > 0) {
 		return true
 	}
 	return p.Cluster.Backup && master.ID == h.To && master.stampErr == nil && record.Lacks(master.copy(), record.Noted)
@@ -98,6 +98,9 @@ func (p *planner) enforce() bool {
 	case p.storesForce:
 	case m == nil || p.namedAndActing() != nil:
 		status.ForcedMaster = ""
+		if m.reportsMaster() {
+			p.giveUpRivals(m)
+		}
 	default:
 		if m.Answers() && !m.reportsMaster() && !m.Info.Syncing {
 			p.do(forcePromotion{member: m.ID, redis: m.redis()})

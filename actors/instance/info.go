@@ -35,6 +35,8 @@ func parseInfo(text string, settings wire.RedisSettings) Info {
 	info.loading = number("loading") != 0 && number("master_sync_in_progress") == 0
 	info.linkDownFor = time.Duration(max(number("master_link_down_since_seconds"), 0)) * time.Second
 	info.firstOwnOffset = number("second_repl_offset")
+	info.awaitedCopies = countReplicas(fields, "wait_bgsave")
+	info.sentToReplicas = fields["total_net_repl_output_bytes"]
 	info.Origin = Origin{
 		RunID: fields["run_id"], Uptime: time.Duration(number("uptime_in_seconds")) * time.Second,
 		ReplID: fields["master_replid"], FormerReplID: fields["master_replid2"],
@@ -57,17 +59,17 @@ func parseInfo(text string, settings wire.RedisSettings) Info {
 	if fields["role"] == "master" {
 		info.Role = wire.RoleMaster
 		info.Offset = number("master_repl_offset")
-		info.Online = online(fields)
+		info.Online = countReplicas(fields, "online")
 	}
 	return info
 }
 
-// online counts a master's online replicas. INFO lists each replica in a field like
+// countReplicas counts a member's replicas in one state. INFO lists each replica in a field like
 // "slave0:ip=10.0.0.2,port=6379,state=online,offset=42,lag=0".
-func online(fields map[string]string) int {
+func countReplicas(fields map[string]string, state string) int {
 	count := 0
 	for name, value := range fields {
-		if strings.HasPrefix(name, "slave") && strings.Contains(value, ",state=online,") {
+		if strings.HasPrefix(name, "slave") && strings.Contains(value, ",state="+state+",") {
 			count++
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/internal/replication/fullcopy"
 	"github.com/framedb/framedb/internal/replication/sentinel"
 )
 
@@ -63,6 +64,11 @@ type Info struct {
 	// Online is the number of replicas that a master lists as online. It lags slightly behind
 	// the replicas' own view. Only these count for min-replicas-to-write and WAIT.
 	Online int
+	// awaitedCopies is the number of replicas that wait for a full copy from this member, or receive one.
+	awaitedCopies int
+	// sentToReplicas is the count of bytes, as Redis prints it.
+	sentToReplicas string
+	note           fullcopy.Note
 	// Offset is the replication offset, or neverSynced.
 	Offset int64
 

@@ -1,6 +1,7 @@
 package instance
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,7 +32,7 @@ func (w *worker) observe(ctx context.Context, spec *wire.ClusterSpec) Observatio
 		o.Members = append(o.Members, Member{Member: m, Says: sentinel.Report{Err: errNotRunning}, InfoErr: errNotRunning})
 	}
 	parameters := append(slices.Sorted(maps.Keys(spec.Settings)), priorityName, serveStaleName, minReplicasName, maxLagName, pingPeriodName,
-		redisconf.ClientMemory, redisconf.OutputBuffer, backlogName, tlsPortName, tlsFileName)
+		redisconf.ClientMemory, redisconf.OutputBuffer, backlogName, tlsPortName, tlsFileName, copyDelayName)
 	var wg job.Group
 	wg.Go(func() { w.querySentinels(ctx, &o) })
 	for i := range o.Members {
@@ -75,18 +76,31 @@ const (
 )
 
 func (w *worker) queryRedis(ctx context.Context, e wire.Endpoint, parameters []string) (Info, error) {
+	return w.cfg.Record.conns.query(ctx, e, parameters)
+}
+
+// query reads a member's parameters and these sections of its INFO, or the default ones.
+func (c *Conns) query(ctx context.Context, e wire.Endpoint, parameters []string, sections ...string) (Info, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	var info *redis.StringCmd
 	settings := redis.NewMapStringStringCmd(ctx, append([]any{"CONFIG", "GET"}, toAnySlice(parameters)...)...)
-	_, err := w.cfg.Record.conns.At(e).Pipelined(ctx, func(p redis.Pipeliner) error {
-		info = p.Info(ctx)
+	var note *redis.Cmd
+	_, err := c.At(e).Pipelined(ctx, func(p redis.Pipeliner) error {
+		note = p.Do(ctx, "ACL", "GETUSER", noteUser)
+		info = p.Info(ctx, sections...)
 		return p.Process(ctx, settings)
 	})
+	if errors.Is(err, redis.Nil) { // the member has no note
+		err = cmp.Or(info.Err(), settings.Err())
+	}
 	if err != nil {
 		return Info{}, fmt.Errorf("ask the Redis at %s: %w", address(e), normalizeError(err))
 	}
-	return parseInfo(info.Val(), settings.Val()), nil
+
+	parsed := parseInfo(info.Val(), settings.Val())
+	parsed.note = parseNote(note.Val())
+	return parsed, nil
 }
 
 func toAnySlice(words []string) []any {

@@ -182,6 +182,7 @@ func (p *planner) options(m *Member) map[string]string {
 	}
 	p.resumePings(m, options)
 	p.guard(m, options)
+	p.liftHold(m, options)
 	empty := have.RefusesStale && !m.hasData()
 	if have.RefusesStale && !empty {
 		options[serveStaleName] = "yes" // otherwise the member would refuse reads during each failover

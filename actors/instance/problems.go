@@ -11,7 +11,8 @@ import (
 
 // problems returns why the cluster is not ready, one sentence per problem, worst first.
 func (p *planner) problems() []string {
-	all := p.memberProblems()
+	all := p.heldCopyProblems()
+	all = append(all, p.memberProblems()...)
 	all = append(all, p.masterProblems()...)
 	all = append(all, p.sentinelProblems()...)
 	all = append(all, p.syncProblems()...)

@@ -13,6 +13,10 @@ import (
 // With the default of ten seconds they would choose by stale offsets.
 const infoPeriod = time.Second
 
+// toleratedPeriods is for how many down-after periods a replica may have lost its link before a forced
+// failover raises the period. It is half of Sentinel's limit, because the outage goes on.
+const toleratedPeriods = 5
+
 // setSentinels corrects the settings of each reachable Sentinel.
 func (p *planner) setSentinels() {
 	for i := range p.Seen.Members {
@@ -54,7 +58,6 @@ func (p *planner) sentinelOptions(r *sentinel.Report) map[string]string {
 // Sentinel never promotes a replica that lost its link more than ten periods before Sentinel saw the
 // master fail. A Sentinel that has started long after the master's death would thus refuse all replicas.
 func (p *planner) downAfter(r *sentinel.Report) int64 {
-	const toleratedPeriods = 5 // half of Sentinel's limit, because the outage goes on
 	setting := p.Cluster.DownAfter
 
 	// A master's backup may be much newer than such a replica, and the failover would wipe it.

@@ -243,7 +243,9 @@ func (w *worker) do(ctx context.Context, in *Input, a Action) error {
 	case SentinelReset:
 		return w.cfg.Sentinels.Reset(ctx, a.Sentinel)
 	case ConfigSet:
-		return w.configSet(ctx, a)
+		return w.cfg.Record.conns.configSet(ctx, a)
+	case setNote:
+		return w.cfg.Record.conns.setNote(ctx, a)
 	case ServeTag:
 		return w.cfg.Tags.Point(ctx, a.Tag, w.cfg.Cluster, a.Member)
 	case ServeMaster:
@@ -273,12 +275,12 @@ func (w *worker) sentinelSet(ctx context.Context, a SentinelSet) error {
 	return w.cfg.Sentinels.Set(ctx, a.Sentinel, a.Options)
 }
 
-func (w *worker) configSet(ctx context.Context, a ConfigSet) error {
+func (c *Conns) configSet(ctx context.Context, a ConfigSet) error {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	var refused error // the first error in name order, so that the reported reason is stable
 	for _, name := range slices.Sorted(maps.Keys(a.Options)) {
-		err := w.cfg.Record.conns.At(a.Redis).ConfigSet(ctx, name, a.Options[name]).Err()
+		err := c.At(a.Redis).ConfigSet(ctx, name, a.Options[name]).Err()
 		if err != nil && refused == nil {
 			refused = fmt.Errorf("set %s of %s: %w", name, a.Member, normalizeError(err))
 		}

@@ -35,6 +35,7 @@ const (
 	Mover        Part = "mover"
 	CleanUp      Part = "cleanup"
 	Members      Part = "members"
+	CopyGuard    Part = "copy_guard"
 	Copies       Part = "copies"
 	Coordinator  Part = "coordinator"
 	Consumer     Part = "consumer"
@@ -73,7 +74,7 @@ func New(reg prometheus.Registerer) (*Log, error) {
 	l := &Log{latest: map[key]Crash{}, total: prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "framedb_panics_total", Help: "Panics that restarted an actor or closed a connection.",
 	}, []string{"part"})}
-	for _, part := range []Part{Node, Instance, Storage, Watch, Publisher, Sweeper, Counter, Keeper, Ingest, Recorder, Items, Dispatch, Assigner, Mover, CleanUp, Members, Consumer, SharedMemory} {
+	for _, part := range []Part{Node, Instance, Storage, Watch, Publisher, Sweeper, Counter, Keeper, Ingest, Recorder, Items, Dispatch, Assigner, Mover, CleanUp, Members, CopyGuard, Consumer, SharedMemory} {
 		l.total.WithLabelValues(string(part)) // without a zero, increase() misses the first panic
 	}
 	return l, reg.Register(l.total)
