@@ -5,5 +5,8 @@
 // A second model stops the members of one cluster with backup, on one node and across three. They return
 // in any order, with empty, older or lagging copies. No confirmed put may be lost.
 //
+// A third model keeps a ledger of default writes while members stall and splits move. It runs on real
+// servers, and as a simulation in which Sentinel may promote any member.
+//
 // FRAMEDB_TEST_SEED repeats the steps of a run, and FRAMEDB_TEST_SOAK sets its length.
 package clusters

@@ -131,7 +131,7 @@ func (m *model) otherSize(c *cluster) int {
 }
 
 func (m *model) create(name wire.ClusterName, members int) *cluster {
-	// A busy machine must cause no failover by Sentinel, which may lose writes.
+	// A busy machine must cause no failover by Sentinel.
 	spec := wire.ClusterSpec{NodeTag: "node-1", Replicas: members, Quorum: members/2 + 1, Backup: m.random.IntN(2) == 0, DownAfter: 60_000}
 	m.t.Logf("create %s with %d members, backup: %v", name, members, spec.Backup)
 	row, err := m.api.CreateCluster(m.t.Context(), wire.CreateCluster{Name: name, ClusterSpec: spec}, polltest.Timeout)

@@ -51,7 +51,7 @@ func newSite(t *testing.T, nodes int, binary string, preparations ...func(*site)
 	s.StartReady()
 	s.api = s.Agents[0].Client()
 
-	// A busy machine must cause no failover by Sentinel, which may lose writes.
+	// A busy machine must cause no failover by Sentinel.
 	const create = "cluster create %s --node-tag site --replicas %d --quorum 2 --backup --across-nodes=%v --down-after 1m --wait %v"
 	s.Agents[0].Framedb(fmt.Sprintf(create, orders, siteSize, nodes > 1, polltest.Timeout), 0)
 
