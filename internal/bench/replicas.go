@@ -2,7 +2,8 @@ package main
 
 import (
 	"bytes"
-	"fmt"
+
+	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/frames"
@@ -10,7 +11,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// measureReplicas compares writes that wait for one of two replicas with writes that do not wait.
+// measureReplicas compares default writes, which wait for one of two replicas, with writes that do not wait.
+// It also compares the puts with go-redis, which then waits for a replica too.
 func measureReplicas(b *bench) {
 	a := b.newAgent()
 	b.start(a)
@@ -19,24 +21,37 @@ func measureReplicas(b *bench) {
 	db, master := b.connect(a)
 
 	store := must(db.Client().Objects(b.ctx, wire.FrameDBID(benchCluster)))
-	for _, size := range []int{4 << 10, 1 << 20} {
-		data := newData(size)
-		b.compareReplicaWait(fmt.Sprintf("put of %d KiB by ID", size>>10), func(replicas int) error {
-			_, err := store.Put(b.ctx, "orders/2026/00000001.json", bytes.NewReader(data), objects.PutOptions{Replicas: replicas})
-			return err
+	for _, c := range []struct {
+		size int
+		goal float64
+	}{{4 << 10, 1 / 1.5}, {1 << 20, 1 / 1.2}} {
+		data, name := newData(c.size), "put of "+sizeName(c.size)+" by ID"
+		put := func(replicas int) side {
+			return b.serial(1, func() error {
+				return errOf(store.Put(b.ctx, "orders/2026/00000001.json", bytes.NewReader(data), objects.PutOptions{Replicas: replicas}))
+			})
+		}
+
+		b.compare(comparison{name: name + ", waiting for a replica", peer: "no wait", ours: put(0), theirs: put(objects.MasterOnly), goal: c.goal})
+		b.compare(comparison{
+			name: name + ", against SET and WAIT", peer: "go-redis",
+			ours: put(0), theirs: b.serial(1, func() error { return b.setAndWait(master.redis, data) }),
 		})
 	}
 
 	batch := b.storeCounts(master, 0)
-	b.compareReplicaWait("decrement of 1,000 keys", func(replicas int) error {
-		return decremented(master.framedb.DecrementWith(b.ctx, client.NewRequestID(), batch, nil, frames.DecrementOptions{Replicas: replicas}))
-	})
+	decrement := func(replicas int) side {
+		return b.serial(1, func() error {
+			return decremented(master.framedb.DecrementWith(b.ctx, client.NewRequestID(), batch, nil, frames.DecrementOptions{Replicas: replicas}))
+		})
+	}
+	b.compare(comparison{name: "decrement of 1,000 keys, waiting for a replica", peer: "no wait", ours: decrement(1), theirs: decrement(0)})
 }
 
-func (b *bench) compareReplicaWait(name string, write func(replicas int) error) {
-	b.compare(comparison{
-		name: name + ", waiting for a replica", peer: "no wait",
-		ours:   b.serial(1, func() error { return write(1) }),
-		theirs: b.serial(1, func() error { return write(objects.MasterOnly) }),
-	})
+// setAndWait stores a value and waits for one replica, in one round trip.
+func (b *bench) setAndWait(rdb *redis.Client, value []byte) error {
+	pipe := rdb.Pipeline()
+	pipe.Set(b.ctx, "peer", value, 0)
+	pipe.Do(b.ctx, "WAIT", 1, 0)
+	return errOf(pipe.Exec(b.ctx))
 }
