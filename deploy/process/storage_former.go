@@ -74,6 +74,7 @@ func (d *Driver) startFormer(ctx context.Context, program, dir string, more ...s
 		"--no-defaults", "--datadir=" + filepath.Join(dir, dataName), "--socket=" + socket, "--skip-networking", "--skip-grant-tables",
 		"--tmpdir=" + mariadbTmp, "--aria-log-dir-path=" + scratch, "--pid-file=" + filepath.Join(scratch, "pid"),
 		"--innodb-buffer-pool-size=64M", "--innodb-log-file-size=96M", "--innodb-buffer-pool-load-at-startup=OFF", "--max-allowed-packet=64M",
+		"--" + noNativeIO,
 	}
 	if os.Geteuid() == 0 {
 		args = append(args, "--user=root")

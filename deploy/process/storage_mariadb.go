@@ -42,6 +42,9 @@ var mariadbReserved = []string{
 // separator between directories.
 const mariadbTmp = "../" + tmpName
 
+// noNativeIO keeps InnoDB from io_uring. Debian 12's gVisor offers only a part of it, and the server aborts there.
+const noNativeIO = "innodb_use_native_aio=OFF"
+
 // mariadbDefaults keep writes durable and use little memory, since a laptop may run
 // several servers.
 var mariadbDefaults = []string{
@@ -55,6 +58,7 @@ var mariadbDefaults = []string{
 	"innodb_doublewrite=ON",
 	"innodb_buffer_pool_size=64M",
 	"innodb_log_file_size=96M",
+	noNativeIO,
 	"key_buffer_size=1M",
 	"aria_pagecache_buffer_size=8M",
 	"table_open_cache=200",
@@ -194,7 +198,10 @@ func (m mariadb) create(ctx context.Context, s *storage, _ []byte, dir string) e
 	if err != nil {
 		return err
 	}
-	args := []string{"--no-defaults", "--bootstrap", "--datadir=" + dir, "--tmpdir=" + mariadbTmp, "--log-warnings=0", "--innodb-buffer-pool-size=64M", "--innodb-log-file-size=96M"}
+	args := []string{
+		"--no-defaults", "--bootstrap", "--datadir=" + dir, "--tmpdir=" + mariadbTmp, "--log-warnings=0",
+		"--innodb-buffer-pool-size=64M", "--innodb-log-file-size=96M", "--" + noNativeIO,
+	}
 	if os.Geteuid() == 0 {
 		args = append(args, "--user=root")
 	}

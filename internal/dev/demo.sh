@@ -88,11 +88,12 @@ store_in_memory() {
 }
 
 kill_master() {
-  local id dir pid
+  local id dir pid config
   id=$(master)
   dir=$cluster_dir/${id##*-}
   pid=$(json_field pid <"$dir/redis.pid")
-  [[ /proc/$pid/cwd -ef $dir ]] || fail "process $pid is not the Redis of $id"
+  config=$(tr '\0' '\n' <"/proc/$pid/cmdline" | sed -n 2p)
+  [[ $config -ef $dir/redis.conf ]] || fail "process $pid is not the Redis of $id"
 
   printf '\n== Kill the master, %s, and read again\n' "$id"
   show "kill -9 $pid"

@@ -18,7 +18,7 @@ owns_data() { # whether this checkout's run.sh made the data directory
 claim_data() { # makes the data directory, and refuses one that has anything else, because make clean deletes it
   owns_data && return
   mkdir -p -m 700 "$data"
-  if [[ ! -O $data || -n $(ls -A "$data") ]]; then
+  if [[ ! -O $data || -z $(find -H "$data" -maxdepth 0 -empty) ]]; then
     echo "$data is in use, and this checkout's make run did not make it: set FRAMEDB_RUN_DIR to a new directory" >&2
     return 1
   fi
