@@ -126,6 +126,7 @@ func endpoints() []endpoint {
 		{"POST", "/v1/buckets/:name/adopt", "/v1/buckets/nobody/adopt", `{"node":"n1","identity":"0123456789abcdef","size":"1Gi","password":"x","single":true,"rebuild":false}`, nil, 400},
 		{method: "POST", route: "/v1/buckets/:name/check", path: "/v1/buckets/nobody/check", status: 404},
 		{method: "POST", route: "/v1/buckets/:name/warm", path: "/v1/buckets/nobody/warm", status: 404},
+		{method: "GET", route: "/v1/buckets/:name/watch", path: "/v1/buckets/nobody/watch", status: 404},
 		{"POST", "/v1/buckets/:name/links", "/v1/buckets/new/links", `{"folder":"a/","origin":"/a","node":"n1","shared":true,"exclude":["*.tmp"]}`, []string{"folder", "origin"}, 400},
 		{method: "DELETE", route: "/v1/buckets/:name/links", path: "/v1/buckets/nobody/links?folder=a/", status: 404},
 		{"POST", "/v1/buckets/:name/scan", "/v1/buckets/nobody/scan", `{"folder":"a/","force":true,"if_new":true}`, nil, 404},

@@ -67,14 +67,14 @@ func TestNarrowTokenIsCheckedOnEveryRoute(t *testing.T) {
 		publicRoutes = `GET /(healthz|readyz|metrics|openapi.json|v1/session|v1/consume|v1/jobs)$` + lists
 		noFrames     = `GET /(healthz|readyz|metrics|openapi.json|v1/session|v1/jobs)$` + lists
 		frames       = `/v1/(frames/|recordings/|runs/|ingest$|ingest/|newest)|GET /v1/sources`
-		stored       = `/(objects|connection$|tar$|warm$|:framedb_id/members$|(get|put)-many|thumbnail|outcomes|jobs/)`
+		stored       = `/(objects|connection$|tar$|warm$|watch$|:framedb_id/members$|(get|put)-many|thumbnail|outcomes|jobs/)`
 	)
 	for _, c := range []struct{ role, patterns, allowed string }{
 		{"writer", "sources=* instances=*", publicRoutes + "|" + frames + "|" + stored},
 		{"writer", "sources=*", publicRoutes + "|" + frames},
 		{"writer", "sources=other instances=*", publicRoutes + "|" + stored},
 		{"writer", "sources=other instances=other", publicRoutes},
-		{"reader", "sources=* instances=*", noFrames + "|(GET|HEAD) .*(" + frames + "|/(objects|tar$|thumbnail|outcomes|:name/(results|sample|backlog)|jobs/:bucket/:name$))|GET /v1/sources|get-many|connection$|warm$|:framedb_id/members$"},
+		{"reader", "sources=* instances=*", noFrames + "|(GET|HEAD) .*(" + frames + "|/(objects|tar$|thumbnail|outcomes|:name/(results|sample|backlog)|jobs/:bucket/:name$))|GET /v1/sources|get-many|connection$|warm$|watch$|:framedb_id/members$"},
 		{"consumer", "sources=*", `GET /(healthz|readyz|metrics|openapi.json|v1/session|v1/consume)$|POST /v1/login`},
 	} {
 		tokens.grant(c.role, c.patterns)

@@ -1123,6 +1123,25 @@ paths:
       responses:
         '200': {description: 'lines, each a WarmLine', content: {application/x-ndjson: {schema: {$ref: '#/components/schemas/WarmLine'}}}}
         default: *failure
+  /v1/buckets/{name}/watch:
+    parameters:
+      - {name: name, in: path, required: true, description: a bucket, schema: {$ref: '#/components/schemas/FrameDBID'}}
+    get:
+      operationId: watchObjects
+      tags: [objects]
+      summary: Wait for the objects that are put below a prefix
+      description: >-
+        Each object that is put and still exists is reported at least once. Deletes and linked files are not. Repeat the request
+        with the answer's `cursor`, also after an empty answer. Without `after` it does not wait. More than 256 concurrent
+        requests get 429.
+      parameters:
+        - {name: prefix, in: query, schema: {type: string}}
+        - {name: after, in: query, schema: {type: string}, description: 'a cursor from a watch of this prefix; without one, the watch begins now'}
+        - {name: existing, in: query, schema: {type: boolean}, description: 'without `after`, begin with the objects that exist'}
+        - {name: wait, in: query, schema: {type: string, default: 20s}, description: how long to wait for an object}
+      responses:
+        '200': {description: the next objects, content: {application/json: {schema: {$ref: '#/components/schemas/WatchPage'}}}}
+        default: *failure
   /v1/buckets/{name}/links:
     parameters:
       - {name: name, in: path, required: true, description: a bucket or a set of buckets, schema: {$ref: '#/components/schemas/FrameDBID'}}
@@ -3801,6 +3820,20 @@ components:
         foreign: {type: boolean}
         linked: {type: boolean, description: 'a link shows the file, and its checksum is a stamp, not a hash of its bytes'}
         damaged: {type: boolean, description: 'in a listing: its metadata cannot be read, or a bucket has found its bytes damaged; restore, replace or delete it'}
+    WatchEntry:
+      allOf:
+        - $ref: '#/components/schemas/ObjectInfo'
+        - type: object
+          required: [cursor]
+          properties:
+            cursor: {type: string, description: resumes the watch after this entry}
+            restarted: {type: boolean, description: "the bucket's database was restored or replaced, so the watch begins again with the existing objects"}
+    WatchPage:
+      type: object
+      required: [entries, cursor]
+      properties:
+        entries: {type: array, items: {$ref: '#/components/schemas/WatchEntry'}}
+        cursor: {type: string, description: resumes the watch after all entries}
     ObjectPage:
       type: object
       required: [objects]

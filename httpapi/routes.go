@@ -125,6 +125,7 @@ func (s *Server) v1Routes() []web.Route {
 		web.Admin.Post("/v1/buckets/:name/adopt", web.Strict(s.resources.AdoptBucket)),
 		web.Admin.Post("/v1/buckets/:name/check", s.objects.CheckBucket).WithoutBody(),
 		web.Reader.Post("/v1/buckets/:name/warm", s.objects.Warm).WithoutBody().Narrow(objectapi.BucketInPath),
+		web.Reader.Get("/v1/buckets/:name/watch", s.objects.Watch).Narrow(objectapi.BucketInPath),
 		web.Admin.Post("/v1/buckets/:name/links", web.Strict(s.resources.CreateLink, "folder", "origin")),
 		web.Admin.Delete("/v1/buckets/:name/links", s.resources.RemoveLink),
 		web.Writer.Post("/v1/buckets/:name/scan", web.Strict(s.objects.ScanLinks)),

@@ -29,6 +29,7 @@ LATER_PAGES = [
     "docs/store/quickstart.md",
     "docs/store/s3.md",
     "docs/store/serving-models.md",
+    "docs/store/watching.md",
 ]
 
 # The reader of these pages has started no agent.

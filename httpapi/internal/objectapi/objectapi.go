@@ -48,6 +48,7 @@ type Service struct {
 	checks         *web.Budget // of buckets
 	scans          *web.Budget // of links
 	warmings       *web.Budget
+	watches        *web.Budget
 	buffers        buffers.Pool
 	connections    connections
 	// Thumbnails has a unit for each object that may be read for a thumbnail.
@@ -59,5 +60,6 @@ type Service struct {
 // New returns a Service; it starts nothing.
 func New(cfg Config) *Service {
 	return &Service{cfg: cfg, objectListings: web.NewBudget(maxObjectListings), backupWork: web.NewBudget(maxBackupWork), checks: web.NewBudget(maxChecks),
-		Thumbnails: web.NewBudget(maxThumbnails), scans: web.NewBudget(maxScans), warmings: web.NewBudget(maxWarmings), ProgressEvery: progressInterval}
+		Thumbnails: web.NewBudget(maxThumbnails), scans: web.NewBudget(maxScans), warmings: web.NewBudget(maxWarmings), ProgressEvery: progressInterval,
+		watches: web.NewBudget(maxWatches)}
 }

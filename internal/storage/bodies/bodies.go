@@ -148,6 +148,7 @@ type Catalog interface {
 	Batches
 	Checker
 	Relinker
+	Watcher
 
 	// Find returns an object's current version, and reads none of its bytes.
 	//

@@ -198,6 +198,9 @@ func (c catalog) CheckDatabase(ctx context.Context) error {
 		visibleTables.metadata + " FORCE INDEX (by_expiry)", hiddenTables.metadata + " FORCE INDEX (by_expiry)",
 		"framedb_uploads FORCE INDEX (by_age)", "framedb_damage FORCE INDEX (by_version)",
 	}
+	if b.watching.hasIndex.Load() {
+		trees = append(trees, b.objectsBySeq())
+	}
 	for _, create := range allTables() {
 		trees = append(trees, tableOf(create)+" FORCE INDEX (PRIMARY)")
 	}

@@ -248,7 +248,9 @@ func (b *Backend) lockDataRows(ctx context.Context, tx *sql.Tx, rows []*insertio
 func (b *Backend) replaceRows(ctx context.Context, tx *sql.Tx, rows []*insertion) error {
 	metas, data := valuesOf(rows)
 
-	replaceMetas := func(n int) string { return insertMetas(n) + b.dialect.orReplace("version", "expires", "meta") }
+	replaceMetas := func(n int) string {
+		return insertMetas(n) + b.dialect.orReplace("version", "expires", "meta") + b.clearSeq()
+	}
 	if err := b.insertMany(ctx, tx, replaceMetas, metaColumns, metas); err != nil {
 		return err
 	}

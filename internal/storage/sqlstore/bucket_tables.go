@@ -20,7 +20,7 @@ const (
 // allTables returns the statements that create the lasting tables of a bucket. The stamp is the last.
 func allTables() []string {
 	hidden := Backend{tables: hiddenTables}
-	all := []string{hidden.sql(tables[0]), hidden.sql(tables[1]), createRebuild}
+	all := []string{hidden.sql(tables[0]), hidden.sql(tables[1]), createRebuild, createWatch}
 	return slices.Concat(all, tables[:], linkTables[:], bucketTables[:])
 }
 

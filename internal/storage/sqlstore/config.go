@@ -164,6 +164,7 @@ type server struct {
 
 	announcements groupcommit.Queue[[]version]
 	spares        spares
+	watching      watching
 
 	answerLimit time.Duration // answerTimeout, unless a test shortens it
 }
@@ -209,6 +210,7 @@ func newBackend(cfg Config) *Backend {
 	b := &Backend{server: &server{db: db, exclusive: cfg.Exclusive, waitLimit: cfg.Patience, log: cfg.Logger}, tables: visibleTables}
 	b.answerLimit, b.dialect = answerTimeout, serverDialect()
 	b.largeRows.New = newLargeRow
+	b.watching.turn = make(chan struct{}, 1)
 	if cfg.embedded != nil {
 		b.embedded, b.dialect = cfg.embedded, sqliteDialect()
 	}
@@ -239,6 +241,11 @@ func (b *Backend) prepare(ctx context.Context, rebuilding bool) error {
 			return err
 		}
 		b.order = order
+		if b.bucket != nil {
+			if err := b.prepareWatching(ctx); err != nil {
+				return err
+			}
+		}
 		limits, err := b.readLimits(ctx)
 		b.limits = limits
 		return err

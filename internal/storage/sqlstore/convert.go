@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -59,6 +60,11 @@ func (c *conversion) convertTable(ctx context.Context, create string) error {
 	}
 	if _, err := c.target.db.ExecContext(ctx, create); err != nil {
 		return err
+	}
+	if table == visibleTables.metadata { // rows are copied with all columns, and the source may be of an older format
+		if err := errors.Join(c.source.addSeqColumn(ctx), c.target.addSeqColumn(ctx), c.target.addSeqIndex(ctx)); err != nil {
+			return err
+		}
 	}
 
 	batch := rowBatch{to: c.target, table: table}

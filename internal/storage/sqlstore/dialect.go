@@ -1,6 +1,7 @@
 package sqlstore
 
 import (
+	"database/sql"
 	"fmt"
 	"strings"
 )
@@ -23,6 +24,12 @@ type dialect struct {
 	noBytes string
 	// deleteLinked deletes rows of a link from the table %[1]s. Its arguments are the link and their largest number.
 	deleteLinked string
+	// bigInt is the type of a number with 64 bits.
+	bigInt string
+	// withIndex follows a table, and makes a query use the index %s.
+	withIndex string
+	// readsCommitted lets each statement of a transaction see all earlier commits, and lock no gaps.
+	readsCommitted sql.IsolationLevel
 	// tables replaces the statements that create the tables, by their names.
 	tables map[string]string
 }
@@ -38,6 +45,10 @@ func serverDialect() *dialect {
 		orderedJoin:  "STRAIGHT_JOIN",
 		noBytes:      "''",
 		deleteLinked: "DELETE FROM %[1]s WHERE link = ? LIMIT ?",
+
+		bigInt:         "BIGINT",
+		withIndex:      "FORCE INDEX (%s)",
+		readsCommitted: sql.LevelReadCommitted,
 	}
 }
 
@@ -52,6 +63,9 @@ func sqliteDialect() *dialect {
 		noBytes:      "x''",
 		deleteLinked: "DELETE FROM %[1]s WHERE link = ?1 AND k IN (SELECT k FROM %[1]s WHERE link = ?1 LIMIT ?2)",
 		tables:       sqliteTables(),
+
+		bigInt:    "INT",
+		withIndex: "INDEXED BY %s",
 	}
 }
 
@@ -78,6 +92,7 @@ func sqliteTables() map[string]string {
 	add("framedb_linked_bytes", "(link INT, k BLOB, changed INT NOT NULL, content BLOB NOT NULL, PRIMARY KEY (link, k))"+byKey)
 	add("framedb_links", "(link INT NOT NULL PRIMARY KEY, state BLOB NOT NULL) STRICT")
 	add("framedb_rebuild", "(id INT PRIMARY KEY)"+byKey)
+	add("framedb_watch", "(epoch INT PRIMARY KEY, n INT NOT NULL)"+byKey)
 
 	index("framedb_objects", "expires")
 	index("framedb_uploads", "touched")

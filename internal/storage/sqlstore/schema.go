@@ -152,7 +152,7 @@ func (b *Backend) prepareAll(ctx context.Context) (statements, error) {
 		{&s.lockData, "SELECT data FROM data_table WHERE `key` = ?" + d.forUpdate},
 		{&s.putRow, "INSERT INTO data_table (`key`, data) VALUES (?, ?)" + d.orReplace("data")},
 		{&s.dropRow, "DELETE FROM data_table WHERE `key` = ? AND LENGTH(`key`) = ?"},
-		{&s.setMeta, "UPDATE framedb_objects SET version = ?, expires = ?, meta = ? WHERE k = ?" +
+		{&s.setMeta, "UPDATE framedb_objects SET version = ?, expires = ?, meta = ?" + b.clearSeq() + " WHERE k = ?" +
 			" AND NOT EXISTS (SELECT 1 FROM data_table WHERE `key` = ? AND LENGTH(`key`) > ?)"},
 		{&s.dropMeta, "DELETE FROM framedb_objects WHERE k = ?"},
 		{&s.trace, b.insertTraces(1)},

@@ -136,6 +136,7 @@ func storeBucket(s *site) (read func()) {
 	return func() {
 		readObjects()
 		s.run("bucket list", "corpus", "1Gi")
+		s.run("object watch corpus --existing --limit 1 -o json", `"cursor"`)
 		s.wantBackup("corpus", "corpus/")
 	}
 }

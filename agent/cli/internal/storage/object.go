@@ -20,7 +20,7 @@ func objectCommand(a *command.App) *cobra.Command {
 	for _, sub := range cmd.Commands() {
 		addLocalFlag(sub)
 	}
-	cmd.AddCommand(objectWarm(a))
+	cmd.AddCommand(objectWarm(a), objectWatch(a))
 
 	cmd.Long = `Put, get, list, copy and delete objects, in memory or on disk.
 

@@ -43,6 +43,7 @@ from ._storage.instances import PersistentInstance, StorageMember
 from ._storage.object_values import ObjectInfo
 from ._storage.objects import Objects
 from ._storage.warm import WarmNode
+from ._storage.watch import WatchEntry
 from ._version import installed_version as _installed_version
 from ._video.cameras import Camera
 
@@ -98,6 +99,7 @@ __all__ = [
     "TooLargeError",
     "UnavailableError",
     "WarmNode",
+    "WatchEntry",
     "WorkerBroken",
     "connect",
     "consume",

@@ -22,6 +22,7 @@ from .._errors import Error
 from .exception_watch import ExceptionWatch, interrupted
 from .object_values import Content, ObjectInfo, Progress, as_bytes
 from .warm import WarmNode
+from .watch import WatchEntry, watch
 from .writer import ObjectWriter
 
 T = TypeVar("T")
@@ -202,6 +203,16 @@ class AsyncObjects:
     def items(self, prefix: str = "", *, after: str = "") -> AsyncGenerator[tuple[ObjectInfo, bytes], None]:
         """Yield the metadata and the bytes of a folder's objects; see `Objects.items`."""
         return self._iterate(self._objects.items(prefix, after=after), 1)
+
+    async def watch(
+        self, prefix: str = "", *, after: str | None = None, existing: bool = False
+    ) -> AsyncGenerator[WatchEntry, None]:
+        """Yield each object that is put below the prefix; see `Objects.watch`. It begins with the iteration."""
+        pages = await self._run(watch, self._objects._client, self._objects.id, prefix, after, existing)
+        async with contextlib.aclosing(self._iterate(pages, 1)) as arriving:
+            async for page in arriving:
+                for entry in page:
+                    yield entry
 
     async def _iterate(self, items: Generator[T, None, None], at_once: int) -> AsyncGenerator[T, None]:
         calls = _Calls(self._threads)

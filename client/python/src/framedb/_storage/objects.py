@@ -6,6 +6,7 @@ import builtins
 import contextlib
 import http.client
 import io
+import itertools
 import os
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
 from functools import partial
@@ -34,6 +35,7 @@ from .object_values import (
 )
 from .put import Put
 from .warm import WarmNode, warm
+from .watch import WatchEntry, watch
 
 if TYPE_CHECKING:  # each is imported at its first use
     from .aio import AsyncObjects
@@ -330,6 +332,18 @@ class Objects:
         """
         check_utf8("key", key)
         return warm(self._client, self.id, key, node, node_tag, progress)
+
+    def watch(self, prefix: str = "", *, after: str | None = None, existing: bool = False) -> Iterator[WatchEntry]:
+        """Yield each object that is put below the prefix of a bucket and still exists, at least once.
+
+        `after` is the cursor of the last entry that the program has handled. Without one, the watch begins when this
+        call returns, or with the objects that exist if `existing` is true. The iteration outlasts each outage.
+        Deletes and linked files are not reported.
+
+        Raises NotFoundError, ConflictError if the instance is not a bucket, and InvalidArgumentError for a set or for
+        the cursor of another prefix.
+        """
+        return itertools.chain.from_iterable(watch(self._client, self.id, prefix, after, existing))
 
     def _original(self, key: str, checksum: str, resources: contextlib.ExitStack) -> str:
         """Return the path of a linked file if this node has its original, and otherwise an empty text."""
