@@ -13,6 +13,8 @@ type Batches interface {
 	// List returns the first objects that have the prefix, and whose keys are from or follow it. Only
 	// the last page has fewer than limit.
 	List(ctx context.Context, prefix, from string, limit int) ([]Entry, error)
+	// Skim is like List, but may leave out the objects of a folder after its first. That entry may have only its key.
+	Skim(ctx context.Context, prefix, delimiter, from string, limit int) ([]Entry, error)
 	// FindAll returns those of the objects that exist. It takes up to objects.MaxPage keys.
 	FindAll(ctx context.Context, keys []objects.Key) (map[objects.Key]Entry, error)
 	// ReadRows returns the bytes of those of the objects that are in the database, and not on a damaged

@@ -65,6 +65,8 @@ type LinkTables interface {
 
 	// Files is like Batches.List, for the files of one link.
 	Files(ctx context.Context, link LinkID, prefix, from string, limit int) ([]LinkedFile, error)
+	// SkimFiles is like Batches.Skim, for the files of one link.
+	SkimFiles(ctx context.Context, link LinkID, prefix, delimiter, from string, limit int) ([]LinkedFile, error)
 	// FindFiles returns those of a link's files that exist.
 	FindFiles(ctx context.Context, link LinkID, keys []objects.Key) ([]LinkedFile, error)
 	// PutFiles adds or replaces files, without their Changed and Content.

@@ -93,7 +93,7 @@ func (d database) ListSorted(ctx context.Context, opts objects.ListOptions) (obj
 
 // listWithRows also reads the rows of the small objects, if ctx asks for them.
 func (d database) listWithRows(ctx context.Context, opts objects.ListOptions) (objects.Page, error) {
-	page, err := d.listMerged(ctx, opts)
+	page, err := listing.WalkBucket(ctx, opts, d.catalog)
 	if err != nil {
 		return page, err
 	}
@@ -112,23 +112,6 @@ func (d database) listWithRows(ctx context.Context, opts objects.ListOptions) (o
 		return err
 	})
 	return page, nil
-}
-
-func (d database) listMerged(ctx context.Context, opts objects.ListOptions) (objects.Page, error) {
-	return listing.Walk(ctx, opts, func(ctx context.Context, after string, limit int) (page objects.Page, err error) {
-		if after != "" {
-			after += "\x00"
-		}
-
-		entries, err := d.catalog.List(ctx, opts.Prefix, after, limit)
-		for _, entry := range entries {
-			page.Objects = append(page.Objects, entry.Info)
-		}
-		if len(entries) == limit {
-			page.Next = string(entries[limit-1].Key)
-		}
-		return page, err
-	})
 }
 
 // catalog adds linked files to what jobs list. Its checks see only the stored objects.
@@ -168,13 +151,17 @@ func (c catalog) SwapAll(ctx context.Context, swaps []bodies.SmallSwap) error {
 	return c.Catalog.SwapAll(ctx, swaps)
 }
 
-// List takes the keys from the database and from the links in turn. A link hides any stored object in its folder.
-func (c catalog) List(ctx context.Context, prefix, from string, limit int) (entries []bodies.Entry, err error) {
+func (c catalog) List(ctx context.Context, prefix, from string, limit int) ([]bodies.Entry, error) {
+	return c.Skim(ctx, prefix, "", from, limit)
+}
+
+// Skim takes the keys from the database and from the links in turn. A link hides any stored object in its folder.
+func (c catalog) Skim(ctx context.Context, prefix, delimiter, from string, limit int) (entries []bodies.Entry, err error) {
 	from = max(from, prefix)
 
 	for _, l := range c.service.linksOf(c.bucket, prefix) {
 		if from < l.Folder {
-			stored, err := c.Catalog.List(ctx, prefix, from, limit-len(entries))
+			stored, err := c.Catalog.Skim(ctx, prefix, delimiter, from, limit-len(entries))
 			if err != nil {
 				return nil, err
 			}
@@ -183,7 +170,7 @@ func (c catalog) List(ctx context.Context, prefix, from string, limit int) (entr
 
 		end := listing.Beyond(l.Folder)
 		if from < end && len(entries) < limit {
-			rows, err := c.Links().Files(ctx, l.id(), max(prefix, l.Folder), from, limit-len(entries))
+			rows, err := c.Links().SkimFiles(ctx, l.id(), prefix, delimiter, max(from, l.Folder), limit-len(entries))
 			if err != nil {
 				return nil, err
 			}
@@ -198,7 +185,7 @@ func (c catalog) List(ctx context.Context, prefix, from string, limit int) (entr
 		from = max(from, end)
 	}
 
-	stored, err := c.Catalog.List(ctx, prefix, from, limit-len(entries))
+	stored, err := c.Catalog.Skim(ctx, prefix, delimiter, from, limit-len(entries))
 	if entries == nil {
 		return stored, err
 	}

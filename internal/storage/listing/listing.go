@@ -22,14 +22,23 @@ const keysPerEntry = 16
 // Walk returns the first opts.Limit entries after opts.Cursor and opts.After. It seeks past
 // each folder, and omits frames.
 func Walk(ctx context.Context, opts objects.ListOptions, fetch Fetch) (objects.Page, error) {
+	return WalkSkimming(ctx, opts, fetch, nil)
+}
+
+// WalkSkimming is like Walk, but continues behind a folder with skim, because further folders are likely.
+// Once skim has returned an object of a folder, it may leave out the others. That object needs only its key.
+func WalkSkimming(ctx context.Context, opts objects.ListOptions, fetch, skim Fetch) (objects.Page, error) {
 	var page objects.Page
 	after, last := Start(opts), ""
-	if name, isFolder := entry(opts, after); isFolder {
+	name, isBehindFolder := Entry(opts, after)
+	if isBehindFolder {
 		after, last = max(after, End(name)), name
 	}
+
 	entries, found, limit := 0, 1, 0
 	for {
-		switch wanted := opts.Limit - entries + 1; {
+		wanted := opts.Limit - entries + 1
+		switch {
 		case found == 0:
 			limit *= 2 // nothing but frames or expired objects
 		case opts.Delimiter == "":
@@ -38,13 +47,18 @@ func Walk(ctx context.Context, opts objects.ListOptions, fetch Fetch) (objects.P
 			limit = keysPerEntry * min(found, wanted)
 		}
 		limit = min(limit, objects.MaxPage+1)
-		batch, err := fetch(ctx, after, limit)
+
+		read := fetch
+		if isBehindFolder && skim != nil {
+			read, limit = skim, min(limit, wanted)
+		}
+		batch, err := read(ctx, after, limit)
 		if err != nil {
 			return objects.Page{}, err
 		}
 		found = 0
 		for _, o := range batch.Objects {
-			name, isFolder := entry(opts, string(o.Key))
+			name, isFolder := Entry(opts, string(o.Key))
 			if o.IsFrame() || name == last || name <= opts.After {
 				continue
 			}
@@ -62,7 +76,10 @@ func Walk(ctx context.Context, opts objects.ListOptions, fetch Fetch) (objects.P
 		if after = batch.Next; after == "" {
 			return page, nil
 		}
-		if name, isFolder := entry(opts, after); isFolder && name == last {
+
+		name, isFolder := Entry(opts, after)
+		isBehindFolder = isFolder && name == last
+		if isBehindFolder {
 			after = max(after, End(name))
 		}
 	}
@@ -97,8 +114,8 @@ func End(prefix string) string {
 // Beyond returns the lowest text above all keys of a folder.
 func Beyond(folder string) string { return strings.TrimSuffix(folder, "/") + string(rune('/'+1)) }
 
-// entry returns the folder that contains key, or else the key itself.
-func entry(opts objects.ListOptions, key string) (name string, isFolder bool) {
+// Entry returns the folder that contains key, or else the key itself.
+func Entry(opts objects.ListOptions, key string) (name string, isFolder bool) {
 	rest, ok := strings.CutPrefix(key, opts.Prefix)
 	if i := strings.Index(rest, opts.Delimiter); ok && opts.Delimiter != "" && i >= 0 {
 		return key[:len(opts.Prefix)+i+len(opts.Delimiter)], true
@@ -109,7 +126,7 @@ func entry(opts objects.ListOptions, key string) (name string, isFolder bool) {
 // Group applies opts to a sorted page of a backend that cannot seek.
 func Group(page objects.Page, opts objects.ListOptions) objects.Page {
 	page.Objects = slices.DeleteFunc(page.Objects, func(o objects.Info) bool {
-		name, isFolder := entry(opts, string(o.Key))
+		name, isFolder := Entry(opts, string(o.Key))
 		if opts.After != "" && name <= opts.After || opts.Delimiter != "" && o.IsFrame() {
 			return true
 		}

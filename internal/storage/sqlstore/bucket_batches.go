@@ -17,6 +17,35 @@ func (c catalog) List(ctx context.Context, prefix, from string, limit int) ([]bo
 	return c.selectEntries(ctx, condition+" AND "+c.b.unexpired()+" ORDER BY k LIMIT ?", append(args, limit))
 }
 
+func (c catalog) Skim(ctx context.Context, prefix, delimiter, from string, limit int) ([]bodies.Entry, error) {
+	if delimiter == "" {
+		return c.List(ctx, prefix, from, limit)
+	}
+
+	keys, outside, err := c.b.skimAll(ctx, skim{
+		table: visibleTables.metadata, column: "k", filter: c.b.unexpired(),
+		prefix: prefix, delimiter: delimiter, after: justBelow(max(prefix, from)), limit: limit,
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	found, err := c.FindAll(ctx, outside)
+	if err != nil {
+		return nil, err
+	}
+	if len(found) < len(outside) { // one was deleted meanwhile, and a short result would end the listing
+		return c.List(ctx, prefix, from, limit)
+	}
+
+	entries := make([]bodies.Entry, len(keys))
+	for i, key := range keys {
+		entries[i] = found[objects.Key(key)]
+		entries[i].Key = objects.Key(key)
+	}
+	return entries, nil
+}
+
 func (c catalog) FindAll(ctx context.Context, keys []objects.Key) (map[objects.Key]bodies.Entry, error) {
 	if len(keys) == 0 {
 		return nil, nil

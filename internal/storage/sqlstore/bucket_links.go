@@ -54,6 +54,42 @@ func (l linkRows) Files(ctx context.Context, link bodies.LinkID, prefix, from st
 	return l.selectFiles(ctx, link, condition+" ORDER BY k LIMIT ?", append(args, limit))
 }
 
+func (l linkRows) SkimFiles(ctx context.Context, link bodies.LinkID, prefix, delimiter, from string, limit int) ([]bodies.LinkedFile, error) {
+	if delimiter == "" {
+		return l.Files(ctx, link, prefix, from, limit)
+	}
+
+	keys, outside, err := l.b.skimAll(ctx, skim{
+		table: "framedb_linked", column: "k", filter: fmt.Sprint("link = ", link),
+		prefix: prefix, delimiter: delimiter, after: justBelow(max(prefix, from)), limit: limit,
+	})
+	if noSuchTable(err) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+
+	found, err := l.FindFiles(ctx, link, outside)
+	if err != nil {
+		return nil, err
+	}
+	if len(found) < len(outside) { // as in Skim
+		return l.Files(ctx, link, prefix, from, limit)
+	}
+
+	byKey := make(map[objects.Key]bodies.LinkedFile, len(found))
+	for _, file := range found {
+		byKey[file.Key] = file
+	}
+
+	files := make([]bodies.LinkedFile, len(keys))
+	for i, key := range keys {
+		files[i] = byKey[objects.Key(key)]
+		files[i].Key = objects.Key(key)
+	}
+	return files, nil
+}
+
 func (l linkRows) FindFiles(ctx context.Context, link bodies.LinkID, keys []objects.Key) (found []bodies.LinkedFile, err error) {
 	for batch := range slices.Chunk(keys, maxList) {
 		args := keyArguments[[]byte](batch)

@@ -79,16 +79,6 @@ func (b *Backend) lookUpWithoutRow(ctx context.Context, key objects.Key, cause e
 	return lookupResult{}, fmt.Errorf("object %q cannot be read: %w", key, cause)
 }
 
-// rowsOf returns the keys that data_table should have.
-func rowsOf(metas []listed) (keys []string) {
-	for _, m := range metas {
-		if m.chunks == 0 {
-			keys = append(keys, m.key)
-		}
-	}
-	return keys
-}
-
 // mustSparePages reports whether a write may reach a damaged page. After such a write, MariaDB refuses
 // the whole table until it is restarted.
 func (b *Backend) mustSparePages() bool {

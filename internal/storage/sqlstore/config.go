@@ -140,6 +140,8 @@ type Backend struct {
 	order   keyOrder
 	inserts inserter
 
+	migrated atomic.Int32 // a migrationState, as last read
+
 	mu        sync.Mutex
 	staleFrom string // where the next sweep resumes; guarded by mu
 	tally     tally  // guarded by mu

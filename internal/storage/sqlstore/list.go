@@ -3,11 +3,9 @@ package sqlstore
 import (
 	"context"
 	"database/sql"
-	"errors"
 	"slices"
 	"strings"
-
-	"github.com/go-sql-driver/mysql"
+	"unicode/utf8"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
@@ -17,21 +15,56 @@ import (
 // List returns the objects in the order of their keys. The cursor is the last key or folder
 // that was returned or skipped.
 func (b *Backend) List(ctx context.Context, opts objects.ListOptions) (objects.Page, error) {
-	if opts.Delimiter != "" {
-		return listing.Walk(ctx, opts, func(ctx context.Context, after string, limit int) (objects.Page, error) {
-			return b.page(ctx, opts.Prefix, after, limit)
-		})
+	return b.listBy(ctx, opts, b.listBothTables)
+}
+
+// ListSorted implements objects.Sorter.
+func (b *Backend) ListSorted(ctx context.Context, opts objects.ListOptions) (objects.Page, error) {
+	return b.listBy(ctx, opts, b.listBothTablesSorted)
+}
+
+// listBy calls listBothTables unless the metadata suffices, or must suffice because data_table is damaged.
+func (b *Backend) listBy(
+	ctx context.Context, opts objects.ListOptions, listBothTables func(context.Context, objects.ListOptions) (objects.Page, error),
+) (page objects.Page, err error) {
+	if !utf8.ValidString(opts.Cursor) {
+		return page, wire.InField("cursor", wire.Errorf(wire.CodeInvalidArgument, "it is not UTF-8: give the cursor of the previous page"))
 	}
-	page, err := b.page(ctx, opts.Prefix, listing.Start(opts), opts.Limit)
-	page = listing.Group(page, opts)
+
+	byMetadata, err := b.listsByMetadata(ctx)
+	if err != nil {
+		return page, err
+	}
+	if !byMetadata {
+		page, err = listBothTables(ctx, opts)
+	}
+	if byMetadata || b.survives(err) {
+		page, err = listing.WalkBucket(ctx, opts, catalog{b})
+	}
 
 	b.prefetch(ctx, page.Objects)
 	return page, err
 }
 
-// ListSorted implements objects.Sorter.
-func (b *Backend) ListSorted(ctx context.Context, opts objects.ListOptions) (objects.Page, error) {
-	page, err := listing.Walk(ctx, opts, func(ctx context.Context, after string, limit int) (objects.Page, error) {
+func (b *Backend) listBothTables(ctx context.Context, opts objects.ListOptions) (objects.Page, error) {
+	if opts.Delimiter == "" {
+		page, err := b.page(ctx, opts.Prefix, listing.Start(opts), opts.Limit)
+		return listing.Group(page, opts), err
+	}
+
+	fetch := func(ctx context.Context, after string, limit int) (objects.Page, error) {
+		return b.page(ctx, opts.Prefix, after, limit)
+	}
+	skim := func(ctx context.Context, after string, limit int) (objects.Page, error) {
+		return b.skimmedPage(ctx, opts, after, limit)
+	}
+	return listing.WalkSkimming(ctx, opts, fetch, skim)
+}
+
+func (b *Backend) listBothTablesSorted(ctx context.Context, opts objects.ListOptions) (objects.Page, error) {
+	isInvalid := func(o objects.Info) bool { return o.Key.Validate() != nil }
+
+	fetch := func(ctx context.Context, after string, limit int) (objects.Page, error) {
 		page, err := b.page(ctx, opts.Prefix, after, limit)
 		if err != nil {
 			return page, err
@@ -39,12 +72,15 @@ func (b *Backend) ListSorted(ctx context.Context, opts objects.ListOptions) (obj
 		if n := len(page.Objects); n > 0 && page.Next != "" && page.Objects[n-1].IsFrame() {
 			page.Next, err = b.skipFrames(ctx, page.Next)
 		}
-		page.Objects = slices.DeleteFunc(page.Objects, func(o objects.Info) bool { return o.Key.Validate() != nil })
+		page.Objects = slices.DeleteFunc(page.Objects, isInvalid)
 		return page, err
-	})
-
-	b.prefetch(ctx, page.Objects)
-	return page, err
+	}
+	skim := func(ctx context.Context, after string, limit int) (objects.Page, error) {
+		page, err := b.skimmedPage(ctx, opts, after, limit)
+		page.Objects = slices.DeleteFunc(page.Objects, isInvalid)
+		return page, err
+	}
+	return listing.WalkSkimming(ctx, opts, fetch, skim)
 }
 
 // skipFrames returns the key after which a listing continues at a frame that the first
@@ -87,16 +123,12 @@ func (b *Backend) page(ctx context.Context, prefix, after string, limit int) (ob
 	var page objects.Page
 	err := b.inSnapshot(ctx, "list", func(ctx context.Context, snapshot querier) error {
 		rows, err := b.listRows(ctx, snapshot, rowSpan, limit)
-		lacksRows := b.survives(err)
-		if err != nil && !lacksRows {
+		if err != nil {
 			return err
 		}
 		metas, now, err := b.listMeta(ctx, snapshot, metaSpan, limit)
 		if err != nil {
 			return err
-		}
-		if lacksRows {
-			rows = rowsOf(metas)
 		}
 		m := merge{order: b.order, prefix: prefix, last: after, limit: limit, now: now}
 		m.run(rows, metas)
@@ -106,28 +138,61 @@ func (b *Backend) page(ctx context.Context, prefix, after string, limit int) (ob
 	return page, err
 }
 
-// invalidCharacters is the error of MariaDB for bytes that it cannot compare with a column of text.
-const invalidCharacters = 1300
+// skimmedPage is like page, with only the first key of each folder from each table. The lower of those two
+// stands for the folder. If that is no object, the page ends there.
+func (b *Backend) skimmedPage(ctx context.Context, opts objects.ListOptions, after string, limit int) (page objects.Page, err error) {
+	inRows := skim{
+		table: visibleTables.rows, column: "`key`", isText: true,
+		prefix: opts.Prefix, delimiter: opts.Delimiter, after: after, limit: limit,
+	}
+	inMetadata := inRows
+	inMetadata.table, inMetadata.column, inMetadata.isText = visibleTables.metadata, "k", false
+	if op, from := b.order.objectsAfter(after); op != ">" {
+		inMetadata.after = justBelow(from)
+	}
+
+	err = b.inSnapshot(ctx, "list", func(ctx context.Context, snapshot querier) error {
+		rows, err := b.skimKeys(ctx, snapshot, inRows)
+		if err != nil {
+			return err
+		}
+		metas, now, err := b.skimMeta(ctx, snapshot, inMetadata)
+		if err != nil {
+			return err
+		}
+
+		m := merge{order: b.order, prefix: opts.Prefix, last: after, limit: limit, now: now, skimmed: &inRows}
+		m.run(rows, metas)
+		page = m.page
+		return b.sizeForeign(ctx, snapshot, page.Objects)
+	})
+	return page, err
+}
+
+func (b *Backend) skimMeta(ctx context.Context, snapshot querier, s skim) (metas []listed, now int64, err error) {
+	keys, err := b.skimKeys(ctx, snapshot, s)
+	if err != nil {
+		return nil, 0, err
+	}
+
+	for some := range slices.Chunk(keys, maxList) {
+		args := make([]any, len(some))
+		for i, key := range some {
+			args[i] = []byte(key)
+		}
+
+		var found []listed
+		if found, now, err = b.selectMeta(ctx, snapshot, "k "+inList(args)+" ORDER BY k", args); err != nil {
+			return nil, 0, err
+		}
+		metas = append(metas, found...)
+	}
+	return metas, now, nil
+}
 
 func (b *Backend) listRows(ctx context.Context, q querier, s span, limit int) ([]string, error) {
 	condition, args := where[string]("`key`", s)
-	rows, err := q.QueryContext(ctx, b.sql(selectKeys+condition+" ORDER BY `key` LIMIT ?"), append(args, limit)...)
-	if errors.Is(err, &mysql.MySQLError{Number: invalidCharacters}) {
-		return nil, wire.InField("cursor", wire.Errorf(wire.CodeInvalidArgument, "it is not UTF-8: give the cursor of the previous page"))
-	}
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var keys []string
-	for rows.Next() {
-		var k string
-		if err := rows.Scan(&k); err != nil {
-			return nil, err
-		}
-		keys = append(keys, k)
-	}
-	return keys, rows.Err()
+	return scanKeys(q.QueryContext(ctx, b.sql(selectKeys+condition+" ORDER BY `key` LIMIT ?"), append(args, limit)...))
 }
 
 // listed is the metadata of one key.
@@ -145,6 +210,7 @@ func (b *Backend) listMeta(ctx context.Context, q querier, s span, limit int) (m
 type querier interface {
 	QueryContext(ctx context.Context, query string, args ...any) (*sql.Rows, error)
 	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
+	PrepareContext(ctx context.Context, query string) (*sql.Stmt, error)
 }
 
 // selectMeta returns the metadata that meets a condition, and the server's time.
@@ -176,6 +242,9 @@ type merge struct {
 	limit  int
 	now    int64
 	page   objects.Page
+
+	skimmed *skim  // nil if the lists have all keys
+	folder  string // the last one that a skim has met
 }
 
 func (m *merge) run(rows []string, metas []listed) {
@@ -206,8 +275,13 @@ func (m *merge) run(rows []string, metas []listed) {
 		if meta != nil {
 			metas = metas[1:]
 		}
-		if strings.HasPrefix(key, m.prefix) { // with a padding collation, the prefix "a " also selects the row "a"
+		switch {
+		case !strings.HasPrefix(key, m.prefix): // with a padding collation, the prefix "a " also selects the row "a"
+		case m.skimmed == nil:
 			m.add(key, row, meta)
+		case !m.addSkimmed(key, row, meta):
+			m.page.Next = key
+			return
 		}
 		m.last = key
 	}
@@ -228,6 +302,23 @@ func (m *merge) add(key string, row bool, l *listed) {
 	case row:
 		m.page.Objects = append(m.page.Objects, objects.Info{Key: objects.Key(key), Foreign: true})
 	}
+}
+
+// addSkimmed is like add. It returns false if the keys that were skipped after this one decide whether its folder exists.
+func (m *merge) addSkimmed(key string, row bool, l *listed) bool {
+	folder, isFolder := m.skimmed.folderOf(key)
+	if isFolder && folder == m.folder {
+		return true
+	}
+
+	before := len(m.page.Objects)
+	m.add(key, row, l)
+	if !isFolder {
+		return true
+	}
+
+	m.folder = folder
+	return len(m.page.Objects) > before && !m.page.Objects[before].IsFrame() && objects.Key(key).Validate() == nil
 }
 
 // sizeForeign asks for the sizes of rows that have no metadata.

@@ -97,7 +97,9 @@ func tableOf(create string) string {
 // selectKeys reads keys of data_table without their data. InnoDB keeps large values apart
 // from the keys. TiDB does not, and needs the index by_key. Without that index, and on other
 // servers, the hint is ignored.
-const selectKeys = "SELECT /*+ USE_INDEX(data_table, by_key) */ `key` FROM data_table WHERE "
+const selectKeys = "SELECT " + byKeyHint + "`key` FROM data_table WHERE "
+
+const byKeyHint = "/*+ USE_INDEX(data_table, by_key) */ "
 
 // joinedTables joins metadata and row by primary key, so one statement reads them consistently.
 const joinedTables = " FROM (SELECT 1 AS one) o LEFT JOIN framedb_objects m ON m.k = ? LEFT JOIN data_table d ON d.`key` = ?"

@@ -62,7 +62,7 @@ func (b *Backend) Sweep(ctx context.Context, ages objects.SweepAges) (objects.Sw
 	}
 	var s objects.Swept
 	for _, step := range []func(context.Context, sweepRules, *objects.Swept) error{
-		b.sweepExpired, b.sweepForRoom, b.sweepHidden, sweepVersions, b.sweepTraces, b.sweepStale,
+		b.sweepExpired, b.sweepForRoom, b.sweepHidden, sweepVersions, b.sweepTraces, b.sweepStale, b.sweepForeign,
 	} {
 		if err := step(ctx, rules, &s); err != nil {
 			return s, err

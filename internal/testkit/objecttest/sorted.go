@@ -11,7 +11,7 @@ import (
 )
 
 // putTree stores objects, a foreign value and a frame, and returns the sorted keys of all but
-// the frame.
+// the frame. A bucket gets only objects.
 func (e *env) putTree(t *testing.T) []string {
 	keys := []string{"a", "a b", "a b/1", "a!", "a/", "a//x", "a/1", "a/2/x", "a/2/y", "a/ü/1", "a0", "b--c--d", "cam?0?0__2__8x8",
 		"z/\U0010FFFF/1", "z/\U0010FFFF\U0010FFFF", "\uD7FF/1", "\uE000", strings.Repeat("l", 254) + "/"}
@@ -21,6 +21,10 @@ func (e *env) putTree(t *testing.T) []string {
 	for _, key := range keys {
 		e.put(t, objects.Key(key), []byte("x"), objects.PutOptions{})
 	}
+	if e.Exclusive {
+		return slices.Sorted(slices.Values(keys))
+	}
+
 	e.Write(t, "f/oreign", []byte("x"))
 	e.Write(t, "cam?0?0__1__8x8", []byte("x"))
 	return slices.Sorted(slices.Values(append(keys, "f/oreign")))

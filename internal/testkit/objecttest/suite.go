@@ -37,7 +37,7 @@ type Backend struct {
 	// Direct means that the store is connected to the database, not to an agent. It then has
 	// sorted listings, hidden objects and metadata after the last byte.
 	Direct bool
-	// Exclusive means that a row which another program has changed counts as damaged.
+	// Exclusive means that a row which another program has changed counts as damaged, as in a bucket.
 	Exclusive bool
 	// InHeap means that the stored bytes are in the test's own heap, so its memory says nothing.
 	InHeap bool
