@@ -14,7 +14,7 @@ import (
 )
 
 // FS returns the objects as a read-only file system, in which a key is a path. It implements
-// fs.ReadDirFS and fs.StatFS, and is safe for concurrent use. ctx applies to all its calls and files.
+// fs.ReadDirFS, fs.ReadFileFS and fs.StatFS, and is safe for concurrent use. ctx applies to all its calls and files.
 //
 // A file implements io.ReaderAt and io.Seeker, and the Sys method of its fs.FileInfo returns its Info.
 // It only ever reads the version that was opened. A file of up to 256 KiB is held in memory. For a
@@ -39,8 +39,9 @@ type fileSystem struct {
 }
 
 var (
-	_ fs.ReadDirFS = (*fileSystem)(nil)
-	_ fs.StatFS    = (*fileSystem)(nil)
+	_ fs.ReadDirFS  = (*fileSystem)(nil)
+	_ fs.ReadFileFS = (*fileSystem)(nil)
+	_ fs.StatFS     = (*fileSystem)(nil)
 )
 
 var (
@@ -75,15 +76,48 @@ func (f *fileSystem) Stat(name string) (fs.FileInfo, error) {
 	return fileInfo{entry}, nil
 }
 
+// ReadFile needs no Stat before it reads.
+func (f *fileSystem) ReadFile(name string) ([]byte, error) {
+	if !fs.ValidPath(name) {
+		return nil, pathError("open", name, fs.ErrInvalid)
+	}
+
+	data, _, err := f.store.ReadAll(f.ctx, Key(name), MaxBucketSize)
+	if err == nil {
+		return data, nil
+	}
+
+	if isMissingKey(err) {
+		if _, err = f.findFolder(name); err == nil {
+			return nil, pathError("read", name, errIsDirectory)
+		}
+	}
+	return nil, pathError("open", name, err)
+}
+
 func (f *fileSystem) ReadDir(name string) ([]fs.DirEntry, error) {
-	entry, err := f.find(name)
-	if err != nil {
+	if !fs.ValidPath(name) {
+		return nil, pathError("readdir", name, fs.ErrInvalid)
+	}
+
+	if _, err := f.store.Stat(f.ctx, Key(name)); err == nil {
+		return nil, pathError("readdir", name, errNotDirectory)
+	} else if !isMissingKey(err) {
 		return nil, pathError("readdir", name, err)
 	}
-	if !entry.IsFolder {
-		return nil, pathError("readdir", name, errNotDirectory)
+	if !isKeyPart(prefixOf(name)) {
+		return nil, pathError("readdir", name, fs.ErrNotExist)
 	}
-	return f.children(name)
+
+	// Children prove that the directory exists.
+	children, err := f.children(name)
+	if err != nil || len(children) > 0 {
+		return children, err
+	}
+	if _, err := f.findFolder(name); err != nil {
+		return nil, pathError("readdir", name, err)
+	}
+	return children, nil
 }
 
 // find returns the object that has this name, or else the folder.
@@ -96,6 +130,10 @@ func (f *fileSystem) find(name string) (Entry, error) {
 	if !isMissingKey(err) {
 		return Entry{Info: info}, err
 	}
+	return f.findFolder(name)
+}
+
+func (f *fileSystem) findFolder(name string) (Entry, error) {
 	if !isKeyPart(prefixOf(name)) {
 		return Entry{}, fs.ErrNotExist
 	}

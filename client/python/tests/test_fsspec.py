@@ -136,6 +136,37 @@ def test_refused_listing_is_no_empty_folder(fs: FrameDBFileSystem, monkeypatch: 
             call("alpha/a")
 
 
+def test_folders_patterns_and_downloads_ask_only_for_what_they_need(
+    fs: FrameDBFileSystem, top: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    names = ["a1", "a2/x", "b1", "b2", "b2/x", "c/a1"]
+    fs.pipe({f"{top}/{name}": name.encode() for name in names})
+    queries, request = [], fs._client.request
+
+    def noting(method: str, target: str, **options: Any) -> Any:
+        queries.append(dict(options.get("query") or {}))
+        return request(method, target, **options)
+
+    monkeypatch.setattr(fs._client, "request", noting)
+    assert fs.isdir(top)
+    assert queries[0]["limit"] == 1
+
+    matches = {"a*": ["a1", "a2"], "a?/*": ["a2/x"], "b*/**": ["b2/x"], "d*": [], "\n*": [], "*/a*": ["c/a1"]}
+    for pattern, want in matches.items():
+        queries.clear()
+        assert fs.glob(f"{top}/{pattern}") == [f"{top}/{name}" for name in want], pattern
+        if pattern[0].isalpha():
+            assert any(query.get("prefix", "").endswith(f"/{pattern[0]}") for query in queries), pattern
+
+    queries.clear()
+    fs.get_file(f"{top}/a1", str(tmp_path / "new" / "a1"))
+    assert ((tmp_path / "new" / "a1").read_bytes(), queries) == (b"a1", [])
+
+    fs.get(f"{top}/", f"{tmp_path}/all/", recursive=True)
+    files = [file for file in (tmp_path / "all").rglob("*") if file.is_file()]
+    assert sorted(file.read_text() for file in files) == [name for name in names if name != "b2"]
+
+
 def test_cat_file_takes_the_bounds_of_a_slice(fs: FrameDBFileSystem, top: str) -> None:
     bounds = [None, 0, 2, 5, 9, -2, -9]
     for data in (b"", b"01234"):

@@ -13,6 +13,7 @@ import errno
 import functools
 import glob
 import os
+import re
 import sys
 import time
 from collections.abc import Callable, Iterator
@@ -28,6 +29,7 @@ from fsspec.core import get_compression
 from .._errors import InvalidArgumentError, invalid
 from .._transport.client import Client
 from .._transport.client import path as route
+from .._transport.localconn import MAX_KEY
 from .._values import parse_time
 from .copies import place
 from .fsspec_errors import os_error, translated
@@ -67,11 +69,13 @@ class ObjectFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
             raise os_error(errno.EISDIR, path)
         return objects, key
 
-    def _below(self, path: str, delimiter: str) -> Iterator[dict[str, Any]]:
-        """Yield the entries below a folder. Its marker has the folder's own name."""
+    def _below(
+        self, path: str, delimiter: str, stem: str = "", first_page: int | None = None
+    ) -> Iterator[dict[str, Any]]:
+        """Yield the entries below a folder whose names begin with `stem`. Its marker has the folder's own name."""
         objects, key = self._split(path)
         with translated(path):
-            for info in objects._list_with_folders(f"{key}/" if key else "", delimiter):
+            for info in objects._list_with_folders(f"{key}/{stem}" if key else stem, delimiter, first_page):
                 yield _entry(objects.id, info)
         yield from map(_folder, self._made.below(self._strip_protocol(path), is_recursive=delimiter == _NO_FOLDERS))
 
@@ -102,7 +106,7 @@ class ObjectFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
     def isdir(self, path: str) -> bool:
         """Report whether a path is an instance, or has objects below it."""
         path = self._strip_protocol(path)
-        return not path or any(self._below(path, "/")) or "/" not in path
+        return not path or any(self._below(path, "/", first_page=1)) or "/" not in path
 
     def exists(self, path: str, **kwargs: Any) -> bool:
         """Report whether a path is an object or a folder."""
@@ -119,7 +123,7 @@ class ObjectFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
             with translated(path):
                 instances = self._client.request("GET", route("instances")).json()
             entries = {name: _folder(name) for name in (i.get("cluster") or i["framedb_id"] for i in instances)}
-        elif entries := {entry["name"]: entry for entry in self._below(path, "/")}:
+        elif entries := {entry["name"]: entry for entry in self._below(path, "/", _stem(path, kwargs))}:
             entries.pop(path, None)
         elif "/" in path:
             entries = {path: self.info(path)}
@@ -149,7 +153,7 @@ class ObjectFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
             return super().find(path, maxdepth=maxdepth, withdirs=withdirs, detail=detail, **kwargs)
 
         files, folders = {}, {}
-        for entry in self._below(path, _NO_FOLDERS):
+        for entry in self._below(path, _NO_FOLDERS, _stem(path, kwargs)):
             name = entry["name"]
             if entry["type"] == "file":
                 files[name] = entry
@@ -162,6 +166,11 @@ class ObjectFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
             files[path] = found
         entries = folders | files
         return {name: entries[name] for name in sorted(entries)} if detail else sorted(entries)
+
+    def glob(self, path: str, maxdepth: int | None = None, **kwargs: Any) -> Any:
+        """Match a pattern. Only the names that begin as the pattern does are listed."""
+        beginning = re.split(r"[*?[]", self._strip_protocol(path))[0]
+        return super().glob(path, maxdepth, beginning=beginning, **kwargs)
 
     def _is_pattern(self, path: str) -> bool:
         """Report whether a path has wildcards. An object or a folder with such characters stands for itself."""
@@ -286,9 +295,53 @@ class ObjectFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
             return source, target
         return [source], [target]
 
-    def get(self, rpath: Any, lpath: Any, *arguments: Any, **kwargs: Any) -> None:
-        """Download objects or folders."""
-        super().get(*self._as_lists(rpath, lpath, os.path.isdir), *arguments, **kwargs)
+    def get(
+        self,
+        rpath: Any,
+        lpath: Any,
+        recursive: bool = False,
+        callback: Any = DEFAULT_CALLBACK,
+        maxdepth: int | None = None,
+        **kwargs: Any,
+    ) -> None:
+        """Download objects or folders. A folder hides an object of the same name."""
+        plan: list[tuple[str, Any]] = []
+        super().get(*self._as_lists(rpath, lpath, os.path.isdir), recursive=recursive, maxdepth=maxdepth, plan=plan)
+        folders = {self._parent(source) for source, _ in plan}
+
+        callback.set_size(len(plan))
+        for source, target in callback.wrap(plan):
+            with callback.branched(source, target) as child:
+                if source in folders:
+                    os.makedirs(target, exist_ok=True)
+                else:
+                    self.get_file(source, target, child, **kwargs)
+
+    def get_file(
+        self,
+        rpath: str,
+        lpath: Any,
+        callback: Any = DEFAULT_CALLBACK,
+        outfile: Any = None,
+        plan: list[tuple[str, Any]] | None = None,
+        **kwargs: Any,
+    ) -> None:
+        """Download one object, with one request if it exists. With `plan`, only note the paths there."""
+        if plan is not None:
+            plan.append((self._strip_protocol(rpath), lpath))
+            return
+
+        def report(done: int, total: int | None) -> None:
+            callback.set_size(total)
+            callback.absolute_update(done)
+
+        objects, key = self._split(rpath)
+        if key and isinstance(lpath, (str, os.PathLike)) and not (outfile or kwargs or os.path.isdir(lpath)):
+            Path(lpath).parent.mkdir(parents=True, exist_ok=True)
+            with contextlib.suppress(FileNotFoundError), translated(rpath):
+                objects.download(key, Path(lpath), report)
+                return
+        super().get_file(rpath, lpath, callback, outfile, **kwargs)
 
     def copy(self, path1: Any, path2: Any, *arguments: Any, **kwargs: Any) -> None:
         """Copy objects or folders, also between instances."""
@@ -391,6 +444,13 @@ def _raise_unless_missing(error: OSError) -> None:
 def _put_options(kwargs: dict[str, Any]) -> dict[str, Any]:
     """Return the options of a put. fsspec and its users pass others along, such as the size of a cache."""
     return {name: kwargs[name] for name in _PUT_OPTIONS if name in kwargs}
+
+
+def _stem(folder: str, kwargs: dict[str, Any]) -> str:
+    """Return how the names in a folder begin that `glob` looks for. It is empty if no listing would take it."""
+    parent, _, stem = kwargs.get("beginning", "").rpartition("/")
+    is_prefix = stem.isprintable() and len(f"{parent}/{stem}".partition("/")[2].encode()) <= MAX_KEY
+    return stem if parent == folder and is_prefix else ""
 
 
 def _place(path: str) -> str:

@@ -443,11 +443,12 @@ class Objects:
             listed = (by_key[key] for key in builtins.sorted(by_key))
         yield from listed
 
-    def _list_with_folders(self, prefix: str, delimiter: str) -> Iterator[ObjectInfo]:
+    def _list_with_folders(self, prefix: str, delimiter: str, first_page: int | None = None) -> Iterator[ObjectInfo]:
+        """Yield objects and folders. `first_page` limits the first page, for a caller that may stop there."""
         check_utf8("prefix", prefix)
 
         seen: set[str] = set()  # a folder may come again on a later page
-        query = {"prefix": prefix, "delimiter": delimiter}
+        query = {"prefix": prefix, "delimiter": delimiter, "limit": first_page}
         while True:
             page = self._client.request("GET", self._base, query=query).json()
             folders = set(page.get("folders") or ()) - seen
@@ -457,7 +458,7 @@ class Objects:
             infos += [ObjectInfo(key, 0, is_folder=True) for key in folders]
             yield from builtins.sorted(infos, key=lambda info: info.key)
 
-            query["cursor"] = page.get("next")
+            query["cursor"], query["limit"] = page.get("next"), None
             if not query["cursor"]:
                 return
 
