@@ -189,6 +189,7 @@ func endpoints() []endpoint {
 		{method: "GET", route: "/v1/framedbs/:framedb_id/tar", path: "/v1/framedbs/alpha-redis-node-1/tar"},
 		{"POST", "/v1/framedbs/:framedb_id/get-many", "/v1/framedbs/alpha-redis-node-1/get-many", `{"keys":["a/b"]}`, []string{"keys"}, 0},
 		{method: "POST", route: "/v1/framedbs/:framedb_id/put-many", path: "/v1/framedbs/alpha-redis-node-1/put-many"},
+		{"POST", "/v1/framedbs/:framedb_id/delete-many", "/v1/framedbs/alpha-redis-node-1/delete-many", `{"keys":["a/b"]}`, []string{"keys"}, 0},
 		{method: "GET", route: "/v1/framedbs/:framedb_id/thumbnail", path: "/v1/framedbs/alpha-redis-node-1/thumbnail?key=a/b"},
 		{method: "GET", route: "/v1/framedbs/:framedb_id/outcomes", path: "/v1/framedbs/alpha-redis-node-1/outcomes?key=a/b", status: 200},
 		{method: "GET", route: "/v1/framedbs/:framedb_id/objects/*key", path: "/v1/framedbs/alpha-redis-node-1/objects/a/b"},

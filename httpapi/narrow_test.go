@@ -67,7 +67,7 @@ func TestNarrowTokenIsCheckedOnEveryRoute(t *testing.T) {
 		publicRoutes = `GET /(healthz|readyz|metrics|openapi.json|v1/session|v1/consume|v1/jobs)$` + lists
 		noFrames     = `GET /(healthz|readyz|metrics|openapi.json|v1/session|v1/jobs)$` + lists
 		frames       = `/v1/(frames/|recordings/|runs/|ingest$|ingest/|newest)|GET /v1/sources`
-		stored       = `/(objects|connection$|tar$|warm$|watch$|:framedb_id/members$|(get|put)-many|thumbnail|outcomes|jobs/)`
+		stored       = `/(objects|connection$|tar$|warm$|watch$|:framedb_id/members$|(get|put|delete|move)-many|thumbnail|outcomes|jobs/)`
 	)
 	for _, c := range []struct{ role, patterns, allowed string }{
 		{"writer", "sources=* instances=*", publicRoutes + "|" + frames + "|" + stored},

@@ -131,6 +131,7 @@ func TestManyObjectsOfABucket(t *testing.T) {
 	t.Run("a bad entry fails alone", b.testBadEntries)
 	t.Run("a broken stream keeps its complete entries", b.testBrokenStreams)
 	t.Run("the headers apply to each object", b.testHeaders)
+	t.Run("a delete spares the linked files", b.testDeletes)
 }
 
 // The agent treats each User-Agent alike, whichever encoding it accepts.

@@ -2170,6 +2170,46 @@ paths:
                   error: {$ref: '#/components/schemas/Error'}
         '207': {description: 'an entry has failed, or `error` says why the agent has stopped early', content: *receipt}
         default: *failure
+  /v1/framedbs/{framedb_id}/delete-many:
+    parameters: [*framedbParameter]
+    post:
+      operationId: deleteManyObjects
+      tags: [objects]
+      summary: Delete up to 1,000 objects
+      description: |
+        Each key gets the result that DELETE would have, such as the error not_found. The call is not atomic, and a key that is
+        refused does not affect the others. After an error that concerns the instance, the remaining keys get an error too.
+        If that is so for all keys, the answer is a plain failure. Without an answer, a repetition could delete newer objects.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [keys]
+              additionalProperties: false
+              properties:
+                keys: {type: array, maxItems: 1000, items: {type: string}}
+      responses:
+        '200':
+          description: all objects are deleted
+          content: &keyResults
+            application/json:
+              schema:
+                type: object
+                required: [results]
+                properties:
+                  results:
+                    type: array
+                    description: in the order of the request
+                    items:
+                      type: object
+                      required: [key]
+                      properties:
+                        key: {type: string}
+                        error: {$ref: '#/components/schemas/Error'}
+        '207': {description: a key has an error, content: *keyResults}
+        default: *failure
   /v1/framedbs/{framedb_id}/thumbnail:
     parameters: [*framedbParameter]
     get:

@@ -113,6 +113,42 @@ def test_conditional_put_is_not_repeated_after_a_lost_answer(
         db.objects("alpha").copy(prefix + "a", prefix + "b", if_absent=True)
 
 
+def test_delete_many_has_a_result_for_each_key(db: framedb.FrameDB, store: framedb.Objects, prefix: str) -> None:
+    a, b, kept = (prefix + name for name in ("a", "b", "kept"))
+    for key in (a, b, kept):
+        store.put(key, b"x")
+
+    missing = [f"{prefix}{n}" for n in range(1000)]
+    results = store.delete_many([a, "..", "caf\udce9", *missing, b, a])
+
+    codes = [error and error.code for error in results]
+    assert codes == [None, "invalid_argument", "invalid_argument", *["not_found"] * 1000, None, None]
+    assert [info.key for info in store.list(prefix)] == [kept]
+    with pytest.raises(framedb.InvalidArgumentError, match="not a list of keys"):
+        store.delete_many(kept)
+    with pytest.raises(framedb.NotFoundError):
+        db.objects("nowhere").delete_many([kept])
+
+
+def test_delete_many_is_not_repeated_after_a_lost_answer(
+    store: framedb.Objects, prefix: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    request = Agent.request
+
+    def put_and_lose_answer(agent: Agent, method: str, *arguments: Any, **options: Any) -> Any:
+        response = request(agent, method, *arguments, **options)
+        if method == "POST":
+            monkeypatch.setattr(Agent, "request", request)
+            store.put(prefix + "a", b"newer")
+            raise NoResponseError(agent, TimeoutError(), sent=True)
+        return response
+
+    monkeypatch.setattr(Agent, "request", put_and_lose_answer)
+    with pytest.raises(framedb.OutcomeUnknownError):
+        store.delete_many([prefix + "a"])
+    assert store.get(prefix + "a") == b"newer"
+
+
 @pytest.mark.parametrize("name", ODD_NAMES)
 def test_odd_key_names_the_same_object_in_each_call(store: framedb.Objects, prefix: str, name: str) -> None:
     key = f"{prefix}{name}/{name}"

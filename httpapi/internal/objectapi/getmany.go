@@ -57,9 +57,8 @@ func (s *Service) GetMany(c *gin.Context, in *objectstream.Keys) (web.Reply, err
 	if err != nil {
 		return web.Reply{}, err
 	}
-	if len(in.Keys) > objectstream.MaxObjects {
-		return web.Reply{}, wire.InField("keys", wire.Errorf(wire.CodeTooLarge,
-			"there are %d, and at most %d are allowed: ask for the others in another request", len(in.Keys), objectstream.MaxObjects))
+	if err := checkCount("keys", len(in.Keys)); err != nil {
+		return web.Reply{}, err
 	}
 
 	sender := web.NewSender(c.Writer, func() { web.StartBody(c, http.StatusOK, objectstream.ContentType) }).CountIn(web.SeriesOf(c))
@@ -79,6 +78,15 @@ func (s *Service) GetMany(c *gin.Context, in *objectstream.Keys) (web.Reply, err
 		g.sendFailures(in.Keys[g.sent:], s.cfg.Web.ToWire(c, err))
 	}
 	return web.Reply{Written: true}, out.Flush()
+}
+
+// checkCount limits the list in a field of a request.
+func checkCount(field string, n int) error {
+	if n <= objectstream.MaxObjects {
+		return nil
+	}
+	return wire.InField(field, wire.Errorf(wire.CodeTooLarge,
+		"there are %d, and at most %d are allowed: ask for the others in another request", n, objectstream.MaxObjects))
 }
 
 func (g *batchGet) sendAll(ctx context.Context, all []objects.Key) error {

@@ -156,20 +156,12 @@ func (p *streamPut) add(ctx context.Context, line objectstream.Upload, stream *o
 	}
 	p.receipt.Received++
 
-	if err := p.check(e); err != nil {
+	if err := p.checkChange(web.ScopeOf(p.c), p.id, e.Key); err != nil {
 		p.refuse(e, err)
 		return nil
 	}
 	p.group, p.buffer, p.keys[e.Key] = append(p.group, e), p.buffer[:end], true
 	return nil
-}
-
-func (p *streamPut) check(e *entry) error {
-	scope := web.ScopeOf(p.c)
-	if err := web.FirstError(e.Key.Validate(), scope.Key(e.Key)); err != nil {
-		return err
-	}
-	return p.cfg.Guard.CheckChange(scope, p.id, e.Key)
 }
 
 func (p *streamPut) refuse(e *entry, cause error) {

@@ -72,13 +72,33 @@ func (c *call) deleteObjects() error {
 // unavailable, because each further attempt would wait for it again.
 func (c *call) deleteItems(items []map[string]string) []error {
 	outcomes := make([]error, len(items))
+	var keys []objects.Key
+	var plain, conditional []int
+	for i, item := range items {
+		outcomes[i] = c.checkItem(item)
+		switch {
+		case outcomes[i] != nil:
+		case item["ETag"] != "":
+			conditional = append(conditional, i)
+		default:
+			plain, keys = append(plain, i), append(keys, objects.Key(item["Key"]))
+		}
+	}
+
+	results, _ := c.store.DeleteMany(c.ctx, keys)
+	for n, i := range plain {
+		if !isMissing(results[n]) {
+			outcomes[i] = results[n]
+		}
+	}
+
 	group, available := errgroup.WithContext(c.ctx)
 	group.SetLimit(parallelDeletes)
-	for i, item := range items {
+	for _, i := range conditional {
 		group.Go(func() error {
 			if available.Err() != nil {
 				outcomes[i] = serviceUnavailable.errorf("the instance is unavailable; retry later")
-			} else if outcomes[i] = c.deleteItem(item); errors.Is(outcomes[i], wire.ErrUnavailable) {
+			} else if outcomes[i] = c.deleteKey(objects.Key(items[i]["Key"]), items[i]["ETag"]); errors.Is(outcomes[i], wire.ErrUnavailable) {
 				return outcomes[i]
 			}
 			return nil
@@ -88,15 +108,11 @@ func (c *call) deleteItems(items []map[string]string) []error {
 	return outcomes
 }
 
-func (c *call) deleteItem(item map[string]string) error {
+func (c *call) checkItem(item map[string]string) error {
 	for name := range item {
 		if name != "Key" && name != "ETag" && name != "VersionId" {
 			return notImplemented.errorf("FrameDB does not support the condition %.40q: use ETag", name)
 		}
 	}
-	key := objects.Key(item["Key"])
-	if err := cmp.Or(c.allowTarget(key), checkVersion(item["VersionId"])); err != nil {
-		return err
-	}
-	return c.deleteKey(key, item["ETag"])
+	return cmp.Or(c.allowTarget(objects.Key(item["Key"])), checkVersion(item["VersionId"]))
 }

@@ -30,7 +30,7 @@ type auditEntry struct {
 // Audited logs the requests of admin routes and all deletions. The refused requests of
 // callers without a valid token are left out, so that strangers cannot fill the disk.
 func (s *Server) Audited(r Route, next gin.HandlerFunc) gin.HandlerFunc {
-	if s.cfg.AuditFile == "" || r.Role != Admin && r.Method != http.MethodDelete {
+	if s.cfg.AuditFile == "" || (r.Role != Admin && r.Method != http.MethodDelete && !r.deletesMany) {
 		return next
 	}
 	return func(c *gin.Context) {
@@ -49,15 +49,45 @@ func (s *Server) Audited(r Route, next gin.HandlerFunc) gin.HandlerFunc {
 		request.Body = io.NopCloser(io.TeeReader(request.Body, &body))
 		c.Request = &request
 		next(c)
+
+		if deletions, isNoted := c.Get(deletionsKey); isNoted {
+			s.auditDeletions(e, deletions.([]Deletion))
+			return
+		}
 		e.Request, e.Status = auditedFields(body.Bytes()), c.Writer.Status()
 		s.writeAudit(e)
 	}
 }
 
-func (s *Server) writeAudit(e auditEntry) {
-	line, _ := json.Marshal(e)
-	if err := appendAudit(s.cfg.AuditFile, append(line, '\n')); err != nil {
-		s.cfg.Logger.Error("cannot write to audit_file", "err", err, "entry", string(line))
+// Deletion is what a request for one object would have had in the audit log.
+type Deletion struct {
+	Path   string
+	Status int
+}
+
+const deletionsKey = "deletions"
+
+// NoteDeletions gives the audit log a line for each deletion, in place of that for the request. The route must be DeletingMany.
+func NoteDeletions(c *gin.Context, deletions []Deletion) { c.Set(deletionsKey, deletions) }
+
+func (s *Server) auditDeletions(request auditEntry, deletions []Deletion) {
+	entries := make([]auditEntry, len(deletions))
+	for i, d := range deletions {
+		entries[i] = request
+		entries[i].Method, entries[i].Path, entries[i].Status = http.MethodDelete, d.Path, d.Status
+	}
+	s.writeAudit(entries...)
+}
+
+func (s *Server) writeAudit(entries ...auditEntry) {
+	var lines []byte
+	for _, e := range entries {
+		line, _ := json.Marshal(e)
+		lines = append(append(lines, line...), '\n')
+	}
+
+	if err := appendAudit(s.cfg.AuditFile, lines); err != nil {
+		s.cfg.Logger.Error("cannot write to audit_file", "err", err, "entry", string(bytes.TrimSpace(lines)))
 	}
 }
 

@@ -46,6 +46,7 @@ type Route struct {
 	onlyAgents bool       // no token suffices
 
 	refusesBody bool // unless it is a Compat route
+	deletesMany bool
 
 	operation traffic.Operation // empty unless the route is counted
 }
@@ -71,6 +72,12 @@ func (r Route) OnlyForAgents() Route {
 // WithoutBody makes the route refuse a body, which its handler would ignore. GET, HEAD and DELETE always do.
 func (r Route) WithoutBody() Route {
 	r.refusesBody = true
+	return r
+}
+
+// DeletingMany puts the route into the audit log. See NoteDeletions.
+func (r Route) DeletingMany() Route {
+	r.deletesMany = true
 	return r
 }
 

@@ -49,6 +49,17 @@ func (d database) Delete(ctx context.Context, key objects.Key, cond objects.Cond
 	return d.Database.Delete(ctx, key, cond)
 }
 
+// DeleteBatch leaves the keys of links to Delete, which refuses them.
+func (d database) DeleteBatch(ctx context.Context, keys []objects.Key) map[objects.Key]error {
+	deleter, ok := d.Database.(objects.BatchDeleter)
+	if !ok {
+		return nil
+	}
+
+	isLinked := func(key objects.Key) bool { return d.catalog.linkOf(key) != nil }
+	return deleter.DeleteBatch(ctx, slices.DeleteFunc(slices.Clone(keys), isLinked))
+}
+
 func (d database) Stat(ctx context.Context, key objects.Key) (objects.Info, error) {
 	if l := d.catalog.linkOf(key); l != nil {
 		stat, err := l.find(ctx, key)

@@ -19,7 +19,7 @@ const ContentType = "application/vnd.framedb.objects"
 
 // Limits of one request. Sizes are in bytes.
 const (
-	// MaxObjects bounds the entries of a put, and the keys of a get.
+	// MaxObjects bounds the entries of a put, and the keys of a get, a delete or a move.
 	MaxObjects = 1000
 	// MaxPutObject is the largest object of a put, and MaxPutStream the longest stream.
 	MaxPutObject = 128 << 10
@@ -55,7 +55,7 @@ type Refusal struct {
 	Error *wire.Error `json:"error"`
 }
 
-// Keys is the request of a get.
+// Keys is the request of a get or a delete.
 type Keys struct {
 	Keys []objects.Key `json:"keys"`
 }

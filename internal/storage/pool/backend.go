@@ -27,6 +27,8 @@ var (
 	_ objects.Replicator  = (*backend)(nil)
 	_ objects.Hider       = (*backend)(nil)
 	_ objects.RangeOpener = (*backend)(nil)
+
+	_ objects.BatchDeleter = (*backend)(nil)
 )
 
 // database is what the backends of both kinds of instance implement.
@@ -209,6 +211,30 @@ func (b *backend) DeleteWith(ctx context.Context, key objects.Key, opts objects.
 	_, err := call(ctx, b, func(db database) (struct{}, error) { return struct{}{}, objects.New(db).DeleteWith(ctx, key, opts) })
 	b.observe(key, err)
 	return err
+}
+
+// DeleteBatch leaves the keys of a cluster to Delete.
+func (b *backend) DeleteBatch(ctx context.Context, keys []objects.Key) map[objects.Key]error {
+	o, db, err := b.enterSpace(ctx)
+	if err != nil {
+		return map[objects.Key]error{keys[0]: err}
+	}
+	defer func() { b.leave(o, err) }()
+
+	deleter, ok := db.(objects.BatchDeleter)
+	if !ok {
+		return nil
+	}
+
+	results := deleter.DeleteBatch(ctx, keys)
+	for key, result := range results {
+		if result != nil && !errors.Is(result, wire.ErrNotFound) {
+			err = result
+			results[key] = b.explain(b.pool.causeOf(o, result))
+		}
+		b.observe(key, results[key])
+	}
+	return results
 }
 
 // Sweep does not count for Drain, and a pause may interrupt it. The sweep of a bucket makes further

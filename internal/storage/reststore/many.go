@@ -21,7 +21,7 @@ func (b *Backend) GetBatch(ctx context.Context, keys []objects.Key, limit int64)
 		return contents
 	}
 
-	res, err := b.askForMany(ctx, keys)
+	res, err := b.post(ctx, "get-many", objectstream.Keys{Keys: keys}, nil)
 	if err != nil {
 		return contents
 	}
@@ -53,18 +53,22 @@ func keep(contents map[objects.Key]objects.Content, info objects.Info, failure *
 	}
 }
 
-func (b *Backend) askForMany(ctx context.Context, keys []objects.Key) (*http.Response, error) {
+// post sends JSON to one of the instance's routes. prepare may be nil.
+func (b *Backend) post(ctx context.Context, route string, request any, prepare func(http.Header)) (*http.Response, error) {
 	var body bytes.Buffer
 	encoder := json.NewEncoder(&body)
 	encoder.SetEscapeHTML(false) // the longest list must fit into wire.MaxBody
-	if err := encoder.Encode(objectstream.Keys{Keys: keys}); err != nil {
+	if err := encoder.Encode(request); err != nil {
 		return nil, err
 	}
 
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, strings.TrimSuffix(b.base, "objects")+"get-many", &body)
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, strings.TrimSuffix(b.base, "objects")+route, &body)
 	if err != nil {
 		return nil, err
 	}
 	req.Header.Set("Content-Type", "application/json")
+	if prepare != nil {
+		prepare(req.Header)
+	}
 	return b.send(req)
 }

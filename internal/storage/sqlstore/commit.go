@@ -210,7 +210,7 @@ func (b *Backend) Delete(ctx context.Context, key objects.Key, cond objects.Cond
 		case uncertain && st == stateAbsent: // an earlier attempt was committed
 			return h.drop(ctx)
 		case uncertain && (h.version != before || st == stateForeign):
-			return wire.Errorf(wire.CodeOutcomeUnknown, "delete %q: another writer changed the object meanwhile", key)
+			return errDeleteOvertaken(key)
 		}
 		before = h.version
 		if err := h.check(ctx, cond); err != nil {

@@ -58,6 +58,10 @@ func TestPutThatLostItsAnswerBringsNoDeletedObjectBack(t *testing.T) {
 	}
 	ends := map[string]func(objects.Key){
 		"deleted": func(key objects.Key) { wantSuccess(t, consumer.Delete(ctx, key, objects.Condition{})) },
+		"deleted in a batch": func(key objects.Key) {
+			_, err := consumer.DeleteMany(ctx, []objects.Key{key, "missing"})
+			wantSuccess(t, err)
+		},
 		"replaced and expired": func(key objects.Key) {
 			mustPut(t, consumer, string(key), 1, objects.PutOptions{TTL: time.Millisecond})
 			polltest.Until(t, "the object is swept", polltest.Holds(func() bool {

@@ -88,6 +88,28 @@ func testDelete(t *testing.T, e *env) {
 	}
 }
 
+func testDeleteMany(t *testing.T, e *env) {
+	for key, size := range map[objects.Key]int64{"empty": 0, "small": 100, "large": e.Largest, "damaged": 1, "kept": 1} {
+		e.put(t, key, noisetest.Bytes("d", size), objects.PutOptions{})
+	}
+	e.DamageMetadata(t, "damaged")
+
+	keys := []objects.Key{"small", "missing", "large", "a/../b", "empty", "small", "damaged"}
+	want := []wire.Code{"", wire.CodeNotFound, "", wire.CodeInvalidArgument, "", "", ""}
+	results, err := e.DeleteMany(e.ctx, keys)
+	wantCode(t, "the first failure", err, wire.CodeInvalidArgument)
+	for i, key := range keys {
+		wantCode(t, "delete "+string(key), results[i], want[i])
+	}
+
+	_, err = e.DeleteMany(e.ctx, []objects.Key{"small", "missing"})
+	wantCode(t, "delete only missing objects", err, "")
+	if page, err := e.List(e.ctx, objects.ListOptions{}); err != nil || len(page.Objects) != 1 || page.Objects[0].Key != "kept" {
+		t.Errorf("got %+v and %v, want only the object kept", page, err)
+	}
+	e.clean(t)
+}
+
 func testExpires(t *testing.T, e *env) {
 	want := time.Now().Add(time.Hour).Truncate(time.Millisecond)
 	for _, n := range []int64{100, e.Largest} {

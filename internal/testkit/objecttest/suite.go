@@ -84,6 +84,7 @@ func Run(t *testing.T, b Backend) {
 		{"Damage", testDamage}, {"TwoWriters", testTwoWriters}, {"IfAbsentRace", testIfAbsentRace},
 		{"ReadWhileReplaced", testReadWhileReplaced}, {"Copy", testCopy}, {"Folders", testFolders},
 		{"DamagedMetadata", testDamagedMetadata}, {"Expires", testExpires}, {"DistantExpiry", testDistantExpiry},
+		{"DeleteMany", testDeleteMany},
 	}
 	if !b.Exclusive {
 		tests = append(tests, test{"Foreign", testForeign})

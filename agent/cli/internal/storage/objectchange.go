@@ -16,6 +16,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/objectdir"
+	"github.com/framedb/framedb/internal/storage/objectstream"
 )
 
 // objectRemoval holds the flags of object rm.
@@ -102,14 +103,36 @@ func removeObjects(ctx context.Context, s *command.Session, args []string, flags
 
 func deleteAll(ctx context.Context, s *command.Session, all []deletion, flags objectRemoval) error {
 	t := newTransfer(s, "deleting", "deleted", len(all), -1)
-	eachObject(ctx, t, flags.parallel, all, func(ctx context.Context, v deletion) {
-		err := v.store.DeleteWith(ctx, v.key, objects.DeleteOptions{Replicas: flags.replicas})
-		if v.listed && errors.Is(err, wire.ErrNotFound) {
-			err = nil
+
+	// A cluster deletes its objects one by one anyway.
+	batches := batchesOf(all, func(first, next deletion) bool {
+		return next.store.ID == first.store.ID && !first.store.IsCluster && flags.replicas == 0
+	})
+	eachBatch(ctx, t, flags.parallel, batches, func(ctx context.Context, batch []deletion) {
+		for i, err := range deleteBatch(ctx, batch, flags.replicas) {
+			v := batch[i]
+			if v.listed && objectstream.IsMissing(err) {
+				err = nil
+			}
+			t.end(TransferResult{Object: string(v.store.ID) + "/" + string(v.key)}, err)
 		}
-		t.end(TransferResult{Object: string(v.store.ID) + "/" + string(v.key)}, err)
 	})
 	return t.finish(ctx)
+}
+
+// deleteBatch returns the result of each deletion. They are in one store.
+func deleteBatch(ctx context.Context, batch []deletion, replicas int) []error {
+	store := batch[0].store
+	if len(batch) == 1 {
+		return []error{store.DeleteWith(ctx, batch[0].key, objects.DeleteOptions{Replicas: replicas})}
+	}
+
+	keys := make([]objects.Key, len(batch))
+	for i, v := range batch {
+		keys[i] = v.key
+	}
+	results, _ := store.DeleteMany(ctx, keys)
+	return results
 }
 
 func objectCopy(a *command.App) *cobra.Command {

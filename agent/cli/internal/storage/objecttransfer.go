@@ -181,19 +181,43 @@ func each[T any](ctx context.Context, parallel int, items []T, f func(context.Co
 // gone, because each would wait for it anew.
 func eachObject[T any](ctx context.Context, t *transfer, parallel int, items []T, f func(context.Context, T)) {
 	each(ctx, parallel, items, func(ctx context.Context, item T) {
-		if t.mayTry() {
+		if t.mayTry(1) {
 			f(ctx, item)
 		}
 	})
 }
 
-// mayTry counts an object as untried if it returns false.
-func (t *transfer) mayTry() bool {
+// maxBatch is how many objects one request deletes or moves. A database takes as many in a transaction.
+const maxBatch = 200
+
+// batchesOf splits items into runs. joins reports whether an item may be in the batch that begins with first.
+func batchesOf[T any](items []T, joins func(first, next T) bool) (batches [][]T) {
+	for len(items) > 0 {
+		n := 1
+		for n < min(len(items), maxBatch) && joins(items[0], items[n]) {
+			n++
+		}
+		batches, items = append(batches, items[:n]), items[n:]
+	}
+	return batches
+}
+
+// eachBatch is like eachObject, for batches of objects.
+func eachBatch[T any](ctx context.Context, t *transfer, parallel int, batches [][]T, f func(context.Context, []T)) {
+	each(ctx, parallel, batches, func(ctx context.Context, batch []T) {
+		if t.mayTry(len(batch)) {
+			f(ctx, batch)
+		}
+	})
+}
+
+// mayTry counts n objects as untried if it returns false.
+func (t *transfer) mayTry(n int) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
 	if t.lostAgent != nil {
-		t.untried++
+		t.untried += n
 	}
 	return t.lostAgent == nil
 }

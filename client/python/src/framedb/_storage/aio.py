@@ -173,6 +173,10 @@ class AsyncObjects:
         """Delete an object; see `Objects.delete`."""
         await self._run(self._objects.delete, key, **options)
 
+    async def delete_many(self, keys: Iterable[str]) -> builtins.list[Error | None]:
+        """Delete objects; see `Objects.delete_many`."""
+        return await self._run(self._objects.delete_many, keys)
+
     async def warm(
         self, key: str = "", *, progress: Callable[[int, int], object] | None = None, **options: Any
     ) -> builtins.list[WarmNode]:

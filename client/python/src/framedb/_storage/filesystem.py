@@ -12,6 +12,7 @@ import contextlib
 import errno
 import functools
 import glob
+import itertools
 import os
 import re
 import sys
@@ -26,7 +27,7 @@ from fsspec.callbacks import DEFAULT_CALLBACK
 from fsspec.compression import compr
 from fsspec.core import get_compression
 
-from .._errors import InvalidArgumentError, invalid
+from .._errors import InvalidArgumentError, NotFoundError, invalid
 from .._transport.client import Client
 from .._transport.client import path as route
 from .._transport.localconn import MAX_KEY
@@ -402,28 +403,35 @@ class ObjectFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
         path = self._strip_protocol(path)
         if any(entry["name"] != path for entry in self._below(path, "/")):
             raise os_error(errno.ENOTEMPTY, path)
-        self._delete(path, "/")
+        self._delete([path], "/")
 
     def rm(self, path: Any, recursive: bool = False, maxdepth: int | None = None) -> None:
         """Delete objects, and with `recursive` folders. An instance itself stays."""
-        for name in reversed(self.expand_path(path, recursive=recursive, maxdepth=maxdepth)):
-            if self._delete(name):
-                continue
-            if not recursive:
-                raise os_error(errno.EISDIR if self.isdir(name) else errno.ENOENT, name)
-            self._delete(name, "/")
+        missing = self._delete(self.expand_path(path, recursive=recursive, maxdepth=maxdepth))
+        if recursive:
+            self._delete(missing, "/")
+        elif missing:
+            raise os_error(errno.EISDIR if self.isdir(missing[-1]) else errno.ENOENT, missing[-1])
 
-    def _delete(self, path: str, suffix: str = "") -> bool:
-        """Delete an object, or with the suffix "/" a folder's marker. Report whether it has existed."""
-        if suffix:
+    def _delete(self, paths: list[str], suffix: str = "") -> list[str]:
+        """Delete objects, or with the suffix "/" the markers of folders. Return the paths that had none."""
+        for path in paths if suffix else ():
             self._made.remove(path)
 
-        objects, key = self._split(path)
-        with contextlib.suppress(FileNotFoundError), translated(path):
-            if key:
-                objects.delete(key + suffix)
-                return True
-        return False
+        missing = [path for path in paths if "/" not in path]
+        with_keys = (path.split("/", 1) for path in paths if "/" in path)
+        for framedb_id, group in itertools.groupby(with_keys, key=lambda parts: parts[0]):
+            keys = [key for _, key in group]
+            with translated(framedb_id):
+                errors = Objects(self._client, framedb_id).delete_many(key + suffix for key in keys)
+
+            for key, error in zip(keys, errors, strict=True):
+                if isinstance(error, NotFoundError):
+                    missing.append(f"{framedb_id}/{key}")
+                elif error:
+                    with translated(f"{framedb_id}/{key}"):
+                        raise error
+        return missing
 
 
 @functools.cache

@@ -29,14 +29,8 @@ def get_many(
 
     `instance` is the path of the instance's objects, and `target` that of the request over HTTP.
     """
-    if isinstance(keys, (str, bytes)) or not isinstance(keys, Iterable):
-        raise invalid("keys", f"{keys!r:.100} is not a list of keys: give one such as ['a.jpg', 'b.jpg']")
-    wanted = list(keys)
-    for key in wanted:
-        if not isinstance(key, str):
-            raise invalid("keys", f"{key!r:.100} is not a key: give a text")
-
-    found: dict[str, bytes | Error] = {key: error for key in wanted if (error := _unsendable(key))}
+    wanted = list_of_keys(keys)
+    found: dict[str, bytes | Error] = {key: error for key in wanted if (error := unsendable(key))}
     for start in range(0, len(wanted), _MAX_KEYS):
         page = [key for key in dict.fromkeys(wanted[start : start + _MAX_KEYS]) if key not in found]
         if page:
@@ -46,13 +40,25 @@ def get_many(
 
         for key in page:
             result = found.get(key)
-            if result is None or (isinstance(result, Error) and not _is_about_one_key(result)):
+            if result is None or (isinstance(result, Error) and not is_about_one_key(result)):
                 found[key] = _get_alone(get, key)
 
     return [found[key] for key in wanted]
 
 
-def _unsendable(key: str) -> Error | None:
+def list_of_keys(keys: Iterable[str]) -> list[str]:
+    """Return the argument `keys` as a list. Raises InvalidArgumentError unless it has only texts."""
+    if isinstance(keys, (str, bytes)) or not isinstance(keys, Iterable):
+        raise invalid("keys", f"{keys!r:.100} is not a list of keys: give one such as ['a.jpg', 'b.jpg']")
+
+    wanted = list(keys)
+    for key in wanted:
+        if not isinstance(key, str):
+            raise invalid("keys", f"{key!r:.100} is not a key: give a text")
+    return wanted
+
+
+def unsendable(key: str) -> Error | None:
     """Return the error of a key that would spoil the whole request."""
     try:
         check_utf8("key", key)
@@ -63,7 +69,8 @@ def _unsendable(key: str) -> Error | None:
     return invalid("key", f"it has {size} bytes: at most {MAX_KEY} are allowed") if size > MAX_KEY else None
 
 
-def _is_about_one_key(error: Error) -> bool:
+def is_about_one_key(error: Error) -> bool:
+    """Report whether the calls for other keys may succeed after this error."""
     return error.code in _ABOUT_ONE_KEY and error.field != "framedb_id"
 
 
@@ -72,7 +79,7 @@ def _get_alone(get: Callable[[str], bytes], key: str) -> bytes | Error:
     try:
         return get(key)
     except Error as e:
-        if not _is_about_one_key(e):
+        if not is_about_one_key(e):
             raise
         return e
 

@@ -530,6 +530,16 @@ class Objects:
         target, condition = replicated(self._object_path(key), replicas), condition_headers(False, if_match)
         self._client.request("DELETE", target, headers=condition, once=bool(condition))
 
+    def delete_many(self, keys: Iterable[str]) -> builtins.list[Error | None]:
+        """Delete objects, up to 1,000 with one request. Return None for each key whose object it has deleted.
+
+        Any other key has its error in its place, such as a NotFoundError. An error that concerns all keys is raised,
+        and some objects may be deleted by then. If an answer is lost, that is OutcomeUnknownError.
+        """
+        from .change_many import delete_many
+
+        return delete_many(self._client, path("framedbs", self.id, "delete-many"), keys)
+
     def storage_options(self) -> dict[str, Any]:
         """Return the options with which pandas and s3fs reach `s3://<instance>/` at the agent's S3 endpoint.
 
