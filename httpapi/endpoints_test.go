@@ -190,6 +190,7 @@ func endpoints() []endpoint {
 		{"POST", "/v1/framedbs/:framedb_id/get-many", "/v1/framedbs/alpha-redis-node-1/get-many", `{"keys":["a/b"]}`, []string{"keys"}, 0},
 		{method: "POST", route: "/v1/framedbs/:framedb_id/put-many", path: "/v1/framedbs/alpha-redis-node-1/put-many"},
 		{"POST", "/v1/framedbs/:framedb_id/delete-many", "/v1/framedbs/alpha-redis-node-1/delete-many", `{"keys":["a/b"]}`, []string{"keys"}, 0},
+		{"POST", "/v1/framedbs/:framedb_id/move-many", "/v1/framedbs/alpha-redis-node-1/move-many", `{"moves":[{"key":"a/b","new_key":"c"}]}`, []string{"moves"}, 0},
 		{method: "GET", route: "/v1/framedbs/:framedb_id/thumbnail", path: "/v1/framedbs/alpha-redis-node-1/thumbnail?key=a/b"},
 		{method: "GET", route: "/v1/framedbs/:framedb_id/outcomes", path: "/v1/framedbs/alpha-redis-node-1/outcomes?key=a/b", status: 200},
 		{method: "GET", route: "/v1/framedbs/:framedb_id/objects/*key", path: "/v1/framedbs/alpha-redis-node-1/objects/a/b"},

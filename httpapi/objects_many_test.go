@@ -132,6 +132,9 @@ func TestManyObjectsOfABucket(t *testing.T) {
 	t.Run("a broken stream keeps its complete entries", b.testBrokenStreams)
 	t.Run("the headers apply to each object", b.testHeaders)
 	t.Run("a delete spares the linked files", b.testDeletes)
+	t.Run("a move keeps bytes and metadata", b.testMovesKeepTheObjects)
+	t.Run("moves fill several groups", b.testMovesFillSeveralGroups)
+	t.Run("a bad move fails alone", b.testBadMoves)
 }
 
 // The agent treats each User-Agent alike, whichever encoding it accepts.

@@ -2207,8 +2207,49 @@ paths:
                       required: [key]
                       properties:
                         key: {type: string}
+                        copy: {$ref: '#/components/schemas/ObjectInfo'}
                         error: {$ref: '#/components/schemas/Error'}
         '207': {description: a key has an error, content: *keyResults}
+        default: *failure
+  /v1/framedbs/{framedb_id}/move-many:
+    parameters: [*framedbParameter]
+    post:
+      operationId: moveManyObjects
+      tags: [objects]
+      summary: Move up to 1,000 objects, within an instance or to another
+      description: |
+        The agent copies each object with its metadata and its expiry, and then deletes the original unless that has changed
+        meanwhile. A result has `copy` once the copy is stored, so one with `copy` and `error` may exist twice. With several moves,
+        `copy` may lack `created` and `modified`. Errors are as in deleteManyObjects. No object may occur twice in a request.
+
+        The conditions and the wait for replicas apply to each new key. With `Accept: application/x-ndjson`, a long request
+        gets lines of progress as a copy does, and the answer as the `result` of the last line.
+      parameters:
+      - {name: If-None-Match, in: header, description: 'only *: there must be no such object', schema: {type: string, enum: ['*']}}
+      - {name: If-Match, in: header, description: 'ETags, one of which the replaced object must have, or *', schema: {type: string}}
+      - *replicaAck
+      - *replicaWait
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [moves]
+              additionalProperties: false
+              properties:
+                into: {type: string, description: the instance of the new keys; by default that of the path}
+                moves:
+                  type: array
+                  maxItems: 1000
+                  items:
+                    type: object
+                    required: [key, new_key]
+                    additionalProperties: false
+                    properties: {key: {type: string}, new_key: {type: string}}
+      responses:
+        '200': {description: all objects are moved, content: *keyResults}
+        '207': {description: a move has an error, content: *keyResults}
         default: *failure
   /v1/framedbs/{framedb_id}/thumbnail:
     parameters: [*framedbParameter]

@@ -199,6 +199,7 @@ func (s *Server) v1Routes() []web.Route {
 		calls.GetMany,
 		web.Writer.Post("/v1/framedbs/:framedb_id/put-many", s.objects.PutMany).Narrow(web.InstanceInPath).Counted(traffic.PutMany),
 		web.Writer.Post("/v1/framedbs/:framedb_id/delete-many", web.Strict(s.objects.DeleteMany, "keys")).Narrow(web.InstanceInPath).Counted(traffic.Delete).DeletingMany(),
+		web.Writer.Post("/v1/framedbs/:framedb_id/move-many", web.Strict(s.objects.MoveMany, "moves")).Narrow(web.InstanceInPath).Counted(traffic.Copy).DeletingMany(),
 		web.Reader.Get("/v1/framedbs/:framedb_id/thumbnail", s.objects.Thumbnail).Narrow(web.InstanceInPath),
 		web.Reader.Get("/v1/framedbs/:framedb_id/outcomes", s.jobs.ObjectOutcomes).Narrow(web.InstanceInPath),
 		calls.Get,

@@ -74,7 +74,7 @@ var (
 		"PUT /v1/frames/:source/:frame/:size", "POST /v1/frames/:source/decr", "POST /v1/frames/:source/retain",
 		"POST /v1/leases/:lease", "POST /v1/leases/:lease/renew", "POST /v1/leases/:lease/put-back", "POST /v1/leases/:lease/release",
 		"PUT /v1/framedbs/:framedb_id/objects/*key", "DELETE /v1/framedbs/:framedb_id/objects/*key", "POST /v1/framedbs/:framedb_id/put-many",
-		"POST /v1/framedbs/:framedb_id/delete-many",
+		"POST /v1/framedbs/:framedb_id/delete-many", "POST /v1/framedbs/:framedb_id/move-many",
 	}
 )
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import dataclasses
 import json
 from pathlib import Path
 from typing import Any
@@ -12,7 +11,6 @@ import pytest
 from jobs import BUCKET
 
 import framedb
-from framedb._storage import copies
 from framedb._transport.http import Agent, NoResponseError
 
 pytestmark = pytest.mark.usefixtures("way")
@@ -102,7 +100,7 @@ def test_conditional_put_is_not_repeated_after_a_lost_answer(
 
     def lose_answer(agent: Agent, method: str, *arguments: Any, **options: Any) -> Any:
         response = request(agent, method, *arguments, **options)
-        if method == "PUT":
+        if method in ("PUT", "POST"):
             raise NoResponseError(agent, TimeoutError(), sent=True)
         return response
 
@@ -111,6 +109,8 @@ def test_conditional_put_is_not_repeated_after_a_lost_answer(
         db.objects("alpha").put(prefix + "a", b"1", if_absent=True)
     with pytest.raises(framedb.OutcomeUnknownError):
         db.objects("alpha").copy(prefix + "a", prefix + "b", if_absent=True)
+    with pytest.raises(framedb.OutcomeUnknownError):
+        db.objects("alpha").move(prefix + "a", prefix + "c")
 
 
 def test_delete_many_has_a_result_for_each_key(db: framedb.FrameDB, store: framedb.Objects, prefix: str) -> None:
@@ -187,53 +187,6 @@ def test_move_refuses_the_same_object(db: framedb.FrameDB, prefix: str, one: str
     with pytest.raises(framedb.InvalidArgumentError) as e:
         store.move(key, key, into=other)
     assert (e.value.field, store.stat(key)) == ("new_key", before)
-
-
-def test_move_keeps_an_object_that_two_unrelated_ids_share(
-    db: framedb.FrameDB, prefix: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(copies, "place", lambda framedb_id, key: f"{framedb_id}/{key}")
-    store, key = db.objects("alpha"), prefix + "a"
-    store.put(key, bytes(3 << 20))
-    with pytest.raises(framedb.ConflictError):
-        store.move(key, key, into="alpha-redis-node-0")
-    assert store.exists(key)
-
-
-def test_move_keeps_an_original_that_is_replaced_before_the_delete(
-    store: framedb.Objects, prefix: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    delete = store.delete
-
-    def replace_and_delete(key: str, **options: Any) -> None:
-        store.put(key, b"new")
-        delete(key, **options)
-
-    store.put(prefix + "a", b"old")
-    monkeypatch.setattr(store, "delete", replace_and_delete)
-    with pytest.raises(framedb.ConflictError, match="copied, but not deleted"):
-        store.move(prefix + "a", prefix + "b")
-    assert store.get_many([prefix + "a", prefix + "b"]) == [b"new", b"old"]
-
-
-def test_move_accepts_a_deleted_original_but_no_removed_instance() -> None:
-    info = framedb.ObjectInfo("a", 1)
-
-    def move_without(field: str) -> framedb.ObjectInfo:
-        def delete(checksum: str) -> None:
-            raise framedb.NotFoundError("it is gone", field=field)
-
-        return copies.move(lambda: info, lambda: info, delete)
-
-    assert move_without("key") == info
-    with pytest.raises(framedb.NotFoundError):
-        move_without("framedb_id")
-
-
-def test_move_refuses_a_linked_file_before_it_copies() -> None:
-    linked = dataclasses.replace(framedb.ObjectInfo("a", 1), linked=True)
-    with pytest.raises(framedb.PermissionDeniedError, match="linked"):
-        copies.move(lambda: linked, lambda: pytest.fail("got a copy"), lambda _: pytest.fail("got a delete"))
 
 
 def test_listing_of_one_folder_has_each_subfolder_once(

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"maps"
 	"net/http"
 	"slices"
 	"time"
@@ -220,19 +219,33 @@ func (p *streamPut) storeGroup(ctx context.Context) error {
 
 // swapAll stores the whole group in one transaction, or nothing.
 func (p *streamPut) swapAll(ctx context.Context) error {
-	return p.cfg.Buckets.Catalog(ctx, p.id, func(c bodies.Catalog) (err error) {
-		var present map[objects.Key]bodies.Entry
-		if !p.opts.IfAbsent {
-			if present, err = c.FindAll(ctx, slices.Collect(maps.Keys(p.keys))); err != nil {
-				return err
-			}
+	swaps := make([]bodies.SmallSwap, len(p.group))
+	for i, e := range p.group {
+		swaps[i] = bodies.SmallSwap{Key: e.Key, Data: e.data}
+		swaps[i].PutOptions = p.optionsOf(e)
+		swaps[i].Condition = objects.Condition{} // Old is the condition
+	}
+	return p.swapTogether(ctx, p.id, swaps, p.opts.IfAbsent)
+}
+
+// swapTogether stores all objects in a bucket or none. Unless they must be absent, it looks up the versions to replace.
+func (s *Service) swapTogether(ctx context.Context, id wire.FrameDBID, swaps []bodies.SmallSwap, ifAbsent bool) error {
+	return s.cfg.Buckets.Catalog(ctx, id, func(c bodies.Catalog) error {
+		if ifAbsent {
+			return c.SwapAll(ctx, swaps)
 		}
 
-		swaps := make([]bodies.SmallSwap, len(p.group))
-		for i, e := range p.group {
-			opts := bodies.SwapOptions{PutOptions: p.optionsOf(e), Old: present[e.Key].Name}
-			opts.Condition = objects.Condition{} // Old is the condition
-			swaps[i] = bodies.SmallSwap{Key: e.Key, Data: e.data, SwapOptions: opts}
+		keys := make([]objects.Key, len(swaps))
+		for i, swap := range swaps {
+			keys[i] = swap.Key
+		}
+		present, err := c.FindAll(ctx, keys)
+		if err != nil {
+			return err
+		}
+
+		for i := range swaps {
+			swaps[i].Old = present[swaps[i].Key].Name
 		}
 		return c.SwapAll(ctx, swaps)
 	})

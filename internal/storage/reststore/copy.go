@@ -38,22 +38,22 @@ func (b *Backend) CopyWithProgress(
 		return stored(res)
 	}
 	defer res.Body.Close()
-	return followCopy(res.Body, progress)
+	return followCopy[objects.Info](res.Body, progress)
 }
 
-// followCopy reads the lines of a long copy.
-func followCopy(body io.Reader, progress func(n int64)) (objects.Info, error) {
+// followCopy reads the lines of a long copy or move.
+func followCopy[Result any](body io.Reader, progress func(n int64)) (none Result, _ error) {
 	var copied int64
 	for lines := json.NewDecoder(body); ; {
-		var line wire.BackupLine[objects.Info]
+		var line wire.BackupLine[Result]
 		err := lines.Decode(&line)
 
 		switch {
 		case err != nil:
-			return objects.Info{}, unknown(err)
+			return none, unknown(err)
 		case line.Failure != nil:
 			line.Failure.Error.RetryAfter = time.Duration(line.Failure.RetryAfterMS) * time.Millisecond
-			return objects.Info{}, &line.Failure.Error
+			return none, &line.Failure.Error
 		case line.Result != nil:
 			return *line.Result, nil
 		case line.Progress != nil:

@@ -2,7 +2,6 @@ package storage
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,6 +12,8 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/objectdir"
+	"github.com/framedb/framedb/internal/storage/objectstream"
+	"github.com/framedb/framedb/internal/storage/reststore"
 )
 
 // objectMoving holds the flags of object mv.
@@ -111,49 +112,43 @@ func moveObjects(ctx context.Context, s *command.Session, src, dst objectdir.Nam
 		t.noteStored(dst.ID, stored)
 	}
 
-	eachObject(ctx, t, flags.parallel, list, func(ctx context.Context, o objects.Info) {
-		key := objects.Key(dst.Key + strings.TrimPrefix(string(o.Key), src.Key))
-		info, err := moveObject(ctx, out, key, in, o.Key, objects.Condition{IfAbsent: flags.ifAbsent}, t)
-		t.end(TransferResult{Object: string(dst.ID) + "/" + string(key), From: string(src.ID) + "/" + string(o.Key), Size: &info.Size, Sum: &info.Sum}, err)
+	agent := s.RestObjects(src.ID)
+
+	// A large object goes alone, so that --parallel applies to it.
+	batches := batchesOf(list, func(first, next objects.Info) bool { return max(first.Size, next.Size) <= objectstream.MaxPutObject })
+	eachBatch(ctx, t, flags.parallel, batches, func(ctx context.Context, batch []objects.Info) {
+		moves := objectstream.Moves{Into: dst.ID}
+		for _, o := range batch {
+			newKey := dst.Key + strings.TrimPrefix(string(o.Key), src.Key)
+			moves.Moves = append(moves.Moves, objectstream.Move{Key: o.Key, NewKey: objects.Key(newKey)})
+		}
+		moveBatch(ctx, agent, src.ID, moves, objects.Condition{IfAbsent: flags.ifAbsent}, t)
 	})
 	return t.finish(ctx)
 }
 
-// moveObject copies even if the destination has the same bytes, because its metadata may differ.
-func moveObject(
-	ctx context.Context, dst command.ObjectStore, to objects.Key, src command.ObjectStore, from objects.Key, cond objects.Condition, t *transfer,
-) (objects.Info, error) {
-	original, err := src.Stat(ctx, from)
-	if err != nil {
-		return objects.Info{}, err
-	}
-	copied, err := copyObject(ctx, dst, to, src, from, cond, t)
-	if err != nil {
-		return objects.Info{}, err
-	}
+// moveBatch lets the agent move objects, and records their results.
+func moveBatch(
+	ctx context.Context, agent *reststore.Backend, from wire.FrameDBID, moves objectstream.Moves, cond objects.Condition, t *transfer,
+) {
+	var counted int64
+	results, failure := agent.Move(ctx, moves, cond, func(n int64) {
+		counted += n
+		t.count(n)
+	})
+	t.count(-counted) // only the stored copies count
 
-	err = deleteUnchanged(ctx, src, original, copied.Sum)
-	switch {
-	case errors.Is(err, wire.ErrPrecondition):
-		return copied, wire.Errorf(wire.CodePrecondition, "%q was copied, but not deleted, because it has changed meanwhile", from)
-	case errors.Is(err, wire.ErrNotFound) && wire.AsError(err).Field != "framedb_id":
-		return copied, nil // somebody else has deleted it
-	case err != nil:
-		return copied, fmt.Errorf("%q was copied, but not deleted: %w", from, err)
-	}
-	return copied, nil
-}
+	for i, move := range moves.Moves {
+		m := TransferResult{Object: string(moves.Into) + "/" + string(move.NewKey), From: string(from) + "/" + string(move.Key)}
+		if failure != nil {
+			t.end(m, failure)
+			continue
+		}
 
-// deleteUnchanged deletes the original of a copy that has the checksum copied.
-func deleteUnchanged(ctx context.Context, at command.ObjectStore, original objects.Info, copied objects.Sum) error {
-	now, err := at.Stat(ctx, original.Key)
-	if err != nil {
-		return err
+		if copied := results[i].Copy; copied != nil {
+			m.Size, m.Sum = &copied.Size, &copied.Sum
+			t.count(copied.Size)
+		}
+		t.end(m, results[i].Err())
 	}
-
-	// Two IDs may lead to one external database. The copy has then replaced the original, with the same checksum.
-	if !now.Modified.Equal(original.Modified) {
-		return wire.ErrPrecondition
-	}
-	return at.Delete(ctx, original.Key, objects.Condition{IfMatch: []objects.Sum{copied}})
 }

@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from .._errors import Error, error_from_json
 from .._transport.client import Client
 from .._transport.http import Agent
 from .get_many import is_about_one_key, list_of_keys, unsendable
+from .object_values import ObjectInfo, check_key
 
 _MAX_DELETES = 1000
+_MAX_MOVES = 500  # the longest keys fit into a request
 
 
 def delete_many(client: Client, target: str, keys: Iterable[str]) -> list[Error | None]:
@@ -25,6 +27,21 @@ def delete_many(client: Client, target: str, keys: Iterable[str]) -> list[Error 
         results = _post(client, target, {"keys": page}, {})
         found.update(zip(page, _errors(results), strict=True))
     return [found[key] for key in wanted]
+
+
+def move_many(
+    client: Client, target: str, pairs: Sequence[tuple[str, str]], into: str, condition: Mapping[str, str]
+) -> Iterator[ObjectInfo | Error]:
+    """Move each key to its new key, and yield the copy or the error. `target` is the path of the request."""
+    for pair in pairs:
+        check_key(pair[0])
+        check_key(pair[1])
+
+    for start in range(0, len(pairs), _MAX_MOVES):
+        moves = [{"key": key, "new_key": new_key} for key, new_key in pairs[start : start + _MAX_MOVES]]
+        results = _post(client, target, {"into": into, "moves": moves}, condition)
+        for result, error in zip(results, _errors(results), strict=True):
+            yield error or ObjectInfo.of(result["copy"])
 
 
 def _errors(results: list[dict[str, Any]]) -> list[Error | None]:

@@ -1,11 +1,10 @@
-"""Copies that the agent makes, and moves, which are a copy and a delete."""
+"""Copies that the agent makes."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 
-from .._errors import ConflictError, NotFoundError, PermissionDeniedError
 from .._transport.client import Client
 from .._transport.http import Agent
 from .._transport.replicas import replicated
@@ -31,25 +30,3 @@ def copy(client: Client, source: str, target: str, condition: Mapping[str, str],
         return ObjectInfo.of(response.json())
 
     return client.run(send, mutates=True, once=is_conditional(headers))
-
-
-def move(stat: Callable[[], ObjectInfo], copy: Callable[[], ObjectInfo], delete: Callable[[str], None]) -> ObjectInfo:
-    """Copy an object, and delete the original if it still has the copy's checksum."""
-    original = stat()
-    if original.linked:
-        message = f"{original.key!r} is a linked file, which FrameDB only reads"
-        raise PermissionDeniedError(message, field="key", remedy="copy it instead")
-
-    copied = copy()
-    try:
-        # Two IDs may lead to one external database. The copy has then replaced the original, with the same checksum.
-        if stat().modified != original.modified:
-            raise ConflictError("it has changed")
-        delete(copied.checksum)
-    except ConflictError as e:
-        message = f"{original.key!r} was copied, but not deleted, because it has changed meanwhile"
-        raise ConflictError(message, code="precondition_failed", field="key") from e
-    except NotFoundError as e:
-        if e.field != "key":  # otherwise somebody else has deleted it
-            raise
-    return copied

@@ -27,7 +27,7 @@ from fsspec.callbacks import DEFAULT_CALLBACK
 from fsspec.compression import compr
 from fsspec.core import get_compression
 
-from .._errors import InvalidArgumentError, NotFoundError, invalid
+from .._errors import Error, InvalidArgumentError, NotFoundError, invalid
 from .._transport.client import Client
 from .._transport.client import path as route
 from .._transport.localconn import MAX_KEY
@@ -314,7 +314,7 @@ class ObjectFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
         for source, target in callback.wrap(plan):
             with callback.branched(source, target) as child:
                 if source in folders:
-                    os.makedirs(target, exist_ok=True)
+                    Path(target).mkdir(parents=True, exist_ok=True)
                 else:
                     self.get_file(source, target, child, **kwargs)
 
@@ -337,7 +337,7 @@ class ObjectFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
             callback.absolute_update(done)
 
         objects, key = self._split(rpath)
-        if key and isinstance(lpath, (str, os.PathLike)) and not (outfile or kwargs or os.path.isdir(lpath)):
+        if key and isinstance(lpath, (str, os.PathLike)) and not (outfile or kwargs or Path(lpath).is_dir()):
             Path(lpath).parent.mkdir(parents=True, exist_ok=True)
             with contextlib.suppress(FileNotFoundError), translated(rpath):
                 objects.download(key, Path(lpath), report)
@@ -356,7 +356,7 @@ class ObjectFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
             plan.append((self._strip_protocol(path1), self._strip_protocol(path2)))
 
     def mv(self, path1: Any, path2: Any, recursive: bool = False, maxdepth: int | None = None, **kwargs: Any) -> None:
-        """Move what `copy` would copy, object by object. If sources and targets overlap, nothing is moved."""
+        """Move what `copy` would copy. If sources and targets overlap, nothing is moved."""
         plan: list[tuple[str, str]] = []
         self.copy(path1, path2, recursive=recursive, maxdepth=maxdepth, plan=plan)
         if not plan and isinstance(path1, str) and not self._is_pattern(path1):
@@ -373,9 +373,34 @@ class ObjectFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
             if first != source:
                 raise invalid("path2", f"{first!r} and {source!r} would both become {target!r}: give each its own path")
 
+        # A folder goes first, because only its objects show that it exists.
+        folders = {self._parent(source) for source, _ in plan}
+        files = []
         for source, target in plan:
-            self._transfer(Objects.move, source, target)
-            self._made.remove(source)
+            if source in folders or "/" not in source or "/" not in target:
+                self._move_alone(source, target)
+            else:
+                files.append((source, target))
+
+        for ids, group in itertools.groupby(files, key=lambda pair: [path.partition("/")[0] for path in pair]):
+            self._move_together(ids[0], ids[1], list(group))
+
+    def _move_together(self, framedb_id: str, into: str, paths: list[tuple[str, str]]) -> None:
+        """Move objects with few requests. A path without an object may be an empty folder."""
+        keys = [(source.partition("/")[2], target.partition("/")[2]) for source, target in paths]
+        with translated(framedb_id):
+            results = list(Objects(self._client, framedb_id)._move_many(keys, into, None, {}))
+
+        for (source, target), result in zip(paths, results, strict=True):
+            if isinstance(result, NotFoundError):
+                self._move_alone(source, target)
+            elif isinstance(result, Error):
+                with translated(source):
+                    raise result
+
+    def _move_alone(self, source: str, target: str) -> None:
+        self._transfer(Objects.move, source, target)
+        self._made.remove(source)
 
     def _transfer(self, call: Callable[..., object], source: str, target: str) -> None:
         """Copy or move an object. Of a folder, it takes only the marker."""

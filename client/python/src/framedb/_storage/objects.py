@@ -8,7 +8,7 @@ import http.client
 import io
 import itertools
 import os
-from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import IO, TYPE_CHECKING, Any, Literal, overload
 from urllib.parse import quote, unquote
@@ -512,18 +512,21 @@ class Objects:
         """Copy an object as `copy` does, and then delete the original. After a failure, both may exist.
 
         Raises ConflictError, and keeps both, if the original was replaced meanwhile. Raises InvalidArgumentError if
-        both keys name the same object, and PermissionDeniedError for a linked file.
+        both keys name the same object, and PermissionDeniedError for a linked file. If the answer is lost, it raises
+        OutcomeUnknownError.
         """
-        from .copies import move, place
+        (result,) = self._move_many([(key, new_key)], into, replicas, condition_headers(if_absent, if_match))
+        if isinstance(result, Error):
+            raise result
+        return result
 
-        if place(self.id, key) == place(into or self.id, new_key):
-            raise invalid("new_key", f"{new_key!r} in {into or self.id} is the object itself: give another key")
+    def _move_many(
+        self, pairs: Sequence[tuple[str, str]], into: str, replicas: int | None, condition: Mapping[str, str]
+    ) -> Iterator[ObjectInfo | Error]:
+        from .change_many import move_many
 
-        return move(
-            stat=partial(self.stat, key),
-            copy=partial(self.copy, key, new_key, into=into, replicas=replicas, if_absent=if_absent, if_match=if_match),
-            delete=lambda checksum: self.delete(key, if_match=checksum),
-        )
+        target = replicated(path("framedbs", self.id, "move-many"), replicas)
+        return move_many(self._client, target, pairs, into or self.id, condition)
 
     def delete(self, key: str, *, replicas: int | None = None, if_match: str | None = None) -> None:
         """Delete an object. `replicas` and `if_match` are those of `put`. Raises NotFoundError."""
