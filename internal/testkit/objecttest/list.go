@@ -19,8 +19,10 @@ func testList(t *testing.T, e *env) {
 		e.put(t, key, noisetest.Bytes(string(key), n), objects.PutOptions{})
 		want[key] = n
 	}
-	e.Write(t, "a/foreign", make([]byte, 77))
-	want["a/foreign"] = 77
+	if !e.Exclusive { // a bucket lists only what has metadata
+		e.Write(t, "a/foreign", make([]byte, 77))
+		want["a/foreign"] = 77
+	}
 	for _, prefix := range []string{"", "a", "a/", "a/1", "b%", "b_", `b\`, "b*", "b?", "b[", "z", "nothing"} {
 		for _, limit := range []int{0, 1, 3, 1000} {
 			e.checkList(t, prefix, limit, want)
