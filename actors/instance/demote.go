@@ -33,11 +33,17 @@ func (w *worker) failover(ctx context.Context, a Failover) error {
 	if a.Pause.Port == 0 {
 		return w.cfg.Sentinels.FailoverAsAgent(ctx, a.Sentinels)
 	}
+
+	sentinels, err := w.cfg.Record.conns.readySentinels(ctx, a.Sentinels)
+	if err != nil {
+		return err
+	}
+
 	master := w.cfg.Record.conns.At(a.Pause)
 	if err := pauseWrites(ctx, master, handover); err != nil {
 		return fmt.Errorf("hold writes on %s: %w", address(a.Pause), normalizeError(err))
 	}
-	err := suspendPings(ctx, master)
+	err = suspendPings(ctx, master)
 	if err == nil {
 		err = w.caughtUp(ctx, a)
 	}
@@ -45,7 +51,7 @@ func (w *worker) failover(ctx context.Context, a Failover) error {
 		err = fence(ctx, master)
 	}
 	if err == nil {
-		err = w.cfg.Sentinels.FailoverAsAgent(ctx, a.Sentinels)
+		err = w.cfg.Sentinels.FailoverAsAgent(ctx, sentinels)
 	}
 	mayHaveBegun := err == nil || errors.Is(err, wire.ErrOutcomeUnknown) || errors.Is(err, sentinel.ErrInProgress)
 	if !mayHaveBegun {
