@@ -247,3 +247,36 @@ func TestCameraThatIsOnlyRecordedKeepsItsRotation(t *testing.T) {
 		t.Errorf("got %d degrees, want 90", got)
 	}
 }
+
+func TestRepeatedEditOfACameraUndoesNoLaterChange(t *testing.T) {
+	t.Parallel()
+	const camera, record = "/v1/cameras/gate?wait=0", "/v1/ingestions/gate/record"
+	type request struct{ method, path, body string }
+
+	for name, c := range map[string]struct{ first, later request }{
+		"add":             {request{"POST", camera, gateCamera}, request{"PATCH", camera, `{"fps":2}`}},
+		"update":          {request{"PATCH", camera, `{"fps":1}`}, request{"PATCH", camera, `{"fps":2}`}},
+		"remove":          {request{"DELETE", camera, ""}, request{"POST", camera, gateCamera}},
+		"start recording": {request{"PUT", record, `{"instance":"disk-1"}`}, request{"DELETE", record, ""}},
+		"stop recording":  {request{"DELETE", record, ""}, request{"PUT", record, `{"instance":"disk-1"}`}},
+	} {
+		a := newAPI(t).populate()
+		if c.first.method != "POST" {
+			changeGate(a, "POST", gateCamera).want(t, 201)
+		}
+
+		// A key that is reused for another request does not make that one a repetition.
+		send := func(r request) answer {
+			return requestFrom(a, "127.0.0.1:4000", r.method, r.path, r.body, wire.HeaderRequestID, "key")
+		}
+		first, later := send(c.first), send(c.later)
+		want := a.store.tables(t)
+
+		if again := send(c.first); first.status >= 300 || later.status >= 300 || again.status != first.status {
+			t.Errorf("%s: got %s, %s and then %s, want three successes", name, first.body, later.body, again.body)
+		}
+		if a.store.tables(t) != want {
+			t.Errorf("%s: got %+v after the repetition, want no change", name, settingsOfGate(a))
+		}
+	}
+}

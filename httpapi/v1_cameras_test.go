@@ -13,10 +13,14 @@ func putIngestionFrom(a *api, from, spec string) answer {
 	return requestFrom(a, from, "PUT", "/v1/ingestions/cam-1", spec)
 }
 
-func requestFrom(a *api, from, method, path, body string) answer {
+func requestFrom(a *api, from, method, path, body string, header ...string) answer {
 	req := httptest.NewRequest(method, path, strings.NewReader(body))
 	req.RemoteAddr, req.Host = from, "agent"
 	req.Header.Set("Content-Type", "application/json")
+	for i := 0; i+1 < len(header); i += 2 {
+		req.Header.Set(header[i], header[i+1])
+	}
+
 	rec := httptest.NewRecorder()
 	a.server.Handler().ServeHTTP(rec, req)
 	return answer{rec.Code, rec.Header(), rec.Body.String()}

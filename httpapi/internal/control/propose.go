@@ -36,6 +36,18 @@ func (s *Service) ProposeAs(c *gin.Context, requested, cmd state.Command) error 
 	return err
 }
 
+// ProposeRowAs is like ProposeAs, and returns the command's result.
+func ProposeRowAs[R any](s *Service, c *gin.Context, requested, cmd state.Command) (row R, err error) {
+	res, err := s.applyAs(c, requested, cmd)
+	if err != nil {
+		return row, err
+	}
+
+	s.catchUp(c.Request.Context(), res.Index)
+	err = json.Unmarshal(res.Value, &row)
+	return row, err
+}
+
 // IsRepeated reports whether the store has the result of this request. A handler must ask before it refuses
 // a request for a state which that request itself may have caused.
 func (s *Service) IsRepeated(c *gin.Context, requested state.Command) bool {

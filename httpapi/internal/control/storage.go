@@ -2,7 +2,6 @@ package control
 
 import (
 	"context"
-	"encoding/json"
 	"strings"
 
 	"github.com/gin-gonic/gin"
@@ -129,16 +128,8 @@ func (s *Service) changeStorage(c *gin.Context, p waitContext, requested, cmd st
 }
 
 // proposeStorage is the first half of changeStorage.
-func (s *Service) proposeStorage(c *gin.Context, requested, cmd state.Command) (row wire.PersistentInstance, err error) {
-	res, err := s.applyAs(c, requested, cmd)
-	if err != nil {
-		return row, err
-	}
-	if err := json.Unmarshal(res.Value, &row); err != nil {
-		return row, err
-	}
-	s.catchUp(c.Request.Context(), res.Index)
-	return row, nil
+func (s *Service) proposeStorage(c *gin.Context, requested, cmd state.Command) (wire.PersistentInstance, error) {
+	return ProposeRowAs[wire.PersistentInstance](s, c, requested, cmd)
 }
 
 // awaitStorage is the second half of changeStorage. It returns the newest state of row.

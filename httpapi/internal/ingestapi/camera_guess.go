@@ -24,7 +24,7 @@ const (
 // startCamera stores the camera that addTo makes, of which trial is a copy. If chooses is set, it may
 // guess that the pixels can be raw, and reports that.
 func (r *cameraChange) startCamera(
-	trial *wire.Ingestion, chooses bool, addTo func(*state.View, *wire.IngestionSpec) error,
+	in *wire.AddCamera, trial *wire.Ingestion, chooses bool, addTo func(*state.View, *wire.IngestionSpec) error,
 ) (row wire.Ingestion, isGuessed bool, err error) {
 	r.choosing.Lock()
 	defer r.choosing.Unlock()
@@ -39,7 +39,7 @@ func (r *cameraChange) startCamera(
 		}
 	}
 
-	row, err = r.edit(r.c, r.source, func(v *state.View, spec *wire.IngestionSpec) error {
+	row, err = r.edit(r.c, r.source, in, func(v *state.View, spec *wire.IngestionSpec) error {
 		isGuessed = guesses && spec.Camera == nil // or else a concurrent request has added it
 		err := addTo(v, spec)
 		if isGuessed {
@@ -117,7 +117,7 @@ func (r *cameraChange) switchToJPEG(camera *wire.Camera) (row wire.Ingestion, re
 		return row, "", nil
 	}
 
-	row, err = r.edit(r.c, r.source, func(_ *state.View, spec *wire.IngestionSpec) error {
+	row, err = r.edit(r.c, r.source, "to JPEG", func(_ *state.View, spec *wire.IngestionSpec) error {
 		if spec.Camera == nil {
 			return noCamera(r.source)
 		}

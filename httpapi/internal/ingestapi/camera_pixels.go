@@ -68,7 +68,7 @@ func (r *cameraChange) switchToRaw(camera *wire.Camera) (row wire.Ingestion, rea
 		return row, "", err
 	}
 
-	row, err = r.edit(r.c, r.source, func(_ *state.View, spec *wire.IngestionSpec) error {
+	row, err = r.edit(r.c, r.source, "to raw pixels", func(_ *state.View, spec *wire.IngestionSpec) error {
 		if spec.Camera == nil {
 			return noCamera(r.source)
 		}

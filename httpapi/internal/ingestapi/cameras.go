@@ -67,6 +67,10 @@ func (r *cameraChange) add(in *wire.AddCamera) (wire.Camera, error) {
 		return addCamera(v, r.source, spec, &in.CameraSettings)
 	}
 
+	if r.cfg.Control.IsRepeated(r.c, attemptOf(r.c, r.source, in, 0)) {
+		return r.editAndAwait(in, &in.CameraSettings, addTo)
+	}
+
 	// A trial comes first, so that bad settings leave neither a cluster nor a mapping.
 	v := r.currentView(r.c)
 	trial := copyOfSettings(v, r.source)
@@ -79,7 +83,7 @@ func (r *cameraChange) add(in *wire.AddCamera) (wire.Camera, error) {
 	}
 
 	chooses := isNew && in.Pixels == "" && !isOnlyRecorded(&trial.IngestionSpec)
-	row, isGuessed, err := r.startCamera(&trial, chooses, addTo)
+	row, isGuessed, err := r.startCamera(in, &trial, chooses, addTo)
 	if err != nil {
 		r.undoMapping(err)
 		return wire.Camera{}, err
@@ -119,17 +123,27 @@ func addCamera(v *state.View, source wire.SourceID, spec *wire.IngestionSpec, in
 // UpdateCamera changes the named settings, and waits for a picture that has them.
 func (s *Service) UpdateCamera(c *gin.Context, in *wire.CameraSettings) (web.Reply, error) {
 	return s.changeCamera(c, http.StatusOK, func(r *cameraChange) (wire.Camera, error) {
-		row, err := s.edit(c, r.source, func(v *state.View, spec *wire.IngestionSpec) error {
+		return r.editAndAwait(in, in, func(v *state.View, spec *wire.IngestionSpec) error {
 			if spec.Camera == nil {
 				return noCamera(r.source)
 			}
 			return applySettings(v, r.source, spec, in)
 		})
-		if err != nil {
-			return wire.Camera{}, err
-		}
-		return r.awaitNamedPixels(&row, in), nil
 	})
+}
+
+// editAndAwait is like edit, and then waits for a picture.
+func (r *cameraChange) editAndAwait(
+	request any, named *wire.CameraSettings, change func(*state.View, *wire.IngestionSpec) error,
+) (wire.Camera, error) {
+	row, err := r.edit(r.c, r.source, request, change)
+	if err != nil {
+		return wire.Camera{}, err
+	}
+	if row.Camera == nil { // it was removed before this repetition
+		return wire.Camera{}, noCamera(r.source)
+	}
+	return r.awaitNamedPixels(&row, named), nil
 }
 
 func noCamera(source wire.SourceID) error {
@@ -143,13 +157,12 @@ func (s *Service) RemoveCamera(c *gin.Context) (web.Reply, error) {
 		return web.Reply{}, err
 	}
 
-	var removed wire.Camera
-	_, err = s.edit(c, source, func(v *state.View, spec *wire.IngestionSpec) error {
+	removed := wire.Camera{Ingestion: wire.Ingestion{Source: source}} // a repetition learns no more
+	_, err = s.edit(c, source, nil, func(v *state.View, spec *wire.IngestionSpec) error {
 		if spec.Camera == nil {
 			return noCamera(source)
 		}
 		removed = describeCamera(v, new(copyOfSettings(v, source)), agentReport{})
-		removed.Status.State, removed.Status.Cause = wire.CameraDown, "removed"
 
 		// The camera goes last, so that a request that has failed halfway can be repeated.
 		if spec.Queue == nil && spec.Directory == nil {
@@ -167,6 +180,8 @@ func (s *Service) RemoveCamera(c *gin.Context) (web.Reply, error) {
 		}
 		return nil
 	})
+
+	removed.Status.State, removed.Status.Cause = wire.CameraDown, "removed"
 	return web.Reply{Body: removed}, err
 }
 

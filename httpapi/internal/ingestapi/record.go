@@ -18,7 +18,7 @@ func (s *Service) StartRecording(c *gin.Context, in *wire.StartRecording) (web.R
 		return web.Reply{}, err
 	}
 
-	row, err := s.edit(c, source, func(v *state.View, spec *wire.IngestionSpec) error {
+	row, err := s.edit(c, source, in, func(v *state.View, spec *wire.IngestionSpec) error {
 		if err := recordIn(v, spec, in.Instance); err != nil {
 			return err
 		}
@@ -56,7 +56,7 @@ func (s *Service) StopRecording(c *gin.Context) (web.Reply, error) {
 		return web.Reply{}, err
 	}
 
-	row, err := s.edit(c, source, func(v *state.View, spec *wire.IngestionSpec) error {
+	row, err := s.edit(c, source, nil, func(v *state.View, spec *wire.IngestionSpec) error {
 		if _, found := v.Ingestion(source); !found && len(v.MappingsOf(source)) == 0 {
 			return wire.Errorf(wire.CodeNotFound, "source %q is neither mapped nor recorded: see framedb ingestion list", source)
 		}
