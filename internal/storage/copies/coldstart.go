@@ -79,7 +79,7 @@ func (d *decider) coldStart() Wait {
 	}
 	switch {
 	case d.Reports[newest.Node].Position.Seqno < d.Floor:
-		return Wait{ForNewerDisk, d.leastUseful(trusted, newest)}
+		return d.waitForFloor(trusted, newest)
 	case d.Resting[newest.Node]:
 		return Wait{ForMember, newest.Node}
 	}
@@ -189,6 +189,14 @@ func (d *decider) needsNoSecond(trusted []*Member) bool {
 		return m.Node != trusted[0].Node && report.State == Stopped && !d.Cramped[m.Node] && first.Damage == ""
 	}
 	return d.Solo || slices.ContainsFunc(d.Members, canGetCopy)
+}
+
+// waitForFloor names the member that has set the floor and then ignored its order to start, or else blames the disks.
+func (d *decider) waitForFloor(trusted []*Member, newest *Member) Wait {
+	if chosen := d.Member(d.Active); chosen != nil && d.hasNeverStarted(chosen) {
+		return Wait{ForWriter, chosen.Node}
+	}
+	return Wait{ForNewerDisk, d.leastUseful(trusted, newest)}
 }
 
 // leastUseful returns a member that a forced start can do without.

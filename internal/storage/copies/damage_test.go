@@ -39,6 +39,11 @@ func TestDamagedMemberIsRenewedOnlyBesideACheckedCopy(t *testing.T) {
 		pass(*r, f, "a")
 	}
 
+	whileBStarts := func(r *Record, f Facts) {
+		pass(*r, f, "a")
+		changeReport(f, "b", func(r *Report) { r.Synced = false })
+	}
+
 	for name, c := range map[string]struct {
 		change func(*Record, Facts)
 		want   Action
@@ -47,6 +52,8 @@ func TestDamagedMemberIsRenewedOnlyBesideACheckedCopy(t *testing.T) {
 		"one check is pending": {func(r *Record, f Facts) { pass(*r, f, "a") }, Keep},
 		"both have passed":     {func(r *Record, f Facts) { pass(*r, f, "a", "b") }, Place},
 		"the only other has":   {withoutB, Place},
+		"the third is joining": {whileBStarts, Keep},
+		"it is still a writer": {func(r *Record, f Facts) { pass(*r, f, "a", "b"); r.Writers = append(r.Writers, "c") }, Keep},
 		"it lacks room, too":   {func(r *Record, f Facts) { withoutB(r, f); f.Cramped["c"] = true }, Keep},
 		"both are newer":       {func(r *Record, f Facts) { pass(*r, f, "a", "b"); setVersions(f, "11.8", "11.8", "10.11") }, Keep},
 		"renewed today":        {func(r *Record, f Facts) { pass(*r, f, "a", "b"); r.Members[2].RenewedAt = f.Now.Add(1 - renewEvery) }, Keep},
@@ -99,6 +106,29 @@ func TestMemberThatWasVotedOutWaitsForBothChecks(t *testing.T) {
 	}
 }
 
+func TestMemberDiscardsItsDatabaseOnlyAfterTwoChecksAndWithADonor(t *testing.T) {
+	for name, c := range map[string]struct {
+		passed []wire.NodeName
+		donors galera.Version
+		want   bool
+	}{
+		"one check":    {[]wire.NodeName{"a"}, "10.11", false},
+		"two checks":   {[]wire.NodeName{"a", "b"}, "10.11", true},
+		"newer donors": {[]wire.NodeName{"a", "b"}, "11.8", false},
+	} {
+		record, facts := whole()
+		stop(facts, "c")
+		setVersions(facts, c.donors, c.donors, "10.11")
+		record.Members[2].Ticket, facts.Cramped = "", map[wire.NodeName]bool{"c": true}
+
+		record = Decide(record, facts).Record
+		pass(record, facts, c.passed...)
+		if got := Decide(record, facts).Record.Members[2].MayDiscard; got != c.want {
+			t.Errorf("%s: got MayDiscard %v, want %v", name, got, c.want)
+		}
+	}
+}
+
 func TestMemberWaitsForADonorThatIsNotNewer(t *testing.T) {
 	for b, want := range map[galera.Version]Action{"10.11": Join, "11.8": Keep} {
 		record, facts := whole()
@@ -135,5 +165,31 @@ func TestMemberWithATableThatGaleraSkipsIsNotComplete(t *testing.T) {
 
 	if got := Members("rows", record, facts)[1]; got.Complete || !strings.Contains(got.Reason, "data_table") {
 		t.Errorf("got %+v, want an incomplete member with the table", got)
+	}
+}
+
+func TestMemberThatIsGoneIsReplacedBesideADamagedOneAndADonor(t *testing.T) {
+	fail := func(f Facts) { changeReport(f, "b", func(r *Report) { r.State = Failed }) }
+	damageA := func(f Facts) { changeReport(f, "a", func(r *Report) { r.Damage = "a bad page" }) }
+
+	for name, c := range map[string]struct {
+		change    func(Facts)
+		isRefused bool
+	}{
+		"it is intact":      {func(Facts) {}, true},
+		"it is restarting":  {func(f Facts) { stop(f, "b") }, true},
+		"it has failed":     {fail, false},
+		"its agent is dead": {func(f Facts) { f.Alive["b"] = false }, false},
+		"there is no donor": {func(f Facts) { fail(f); damageA(f) }, true},
+	} {
+		record, facts := awaitingChecks(damageC)
+		facts.Free = []wire.NodeName{"d"}
+		c.change(facts)
+
+		for _, to := range []wire.NodeName{"b", "d"} {
+			if _, err := Move(record, facts, wire.MoveStorage{From: "b", To: to}, time.Now()); (err != nil) != c.isRefused {
+				t.Errorf("%s: got %v for a move to %s, want a refusal: %v", name, err, to, c.isRefused)
+			}
+		}
 	}
 }

@@ -114,21 +114,33 @@ func (d *decider) completeOthers(node wire.NodeName) (n int) {
 
 // isWhole reports whether a member is sound, and has all files of its bucket too.
 func (d *decider) isWhole(m *Member) bool {
+	return d.isSound(m) && d.lacksNothing(m)
+}
+
+// lacksNothing reports whether a member has what Galera does not copy.
+func (d *decider) lacksNothing(m *Member) bool {
 	report, _ := d.report(m)
-	return d.isSound(m) && report.Files.Lacks == "" && report.Uncopied == ""
+	return report.Files.Lacks == "" && report.Uncopied == ""
 }
 
 // othersFor counts the other members that could stand in for one that moves. A move to the same node keeps its files.
 func (d *decider) othersFor(m *Member, target wire.NodeName) (n int) {
-	if target == m.Node {
-		n, _ = d.soundOthers(m)
-		return n
+	var damaged int
+	for i := range d.Members {
+		other := &d.Members[i]
+		switch {
+		case other.Node == m.Node, target != m.Node && !d.lacksNothing(other):
+		case d.isSound(other):
+			n++
+		case d.isComplete(other):
+			damaged++
+		}
 	}
 
-	for i := range d.Members {
-		if other := &d.Members[i]; other.Node != m.Node && d.isWhole(other) {
-			n++
-		}
+	// The damaged one may wait a day for its own copy. Beside an intact donor, only its vote is needed.
+	report, _ := d.report(m)
+	if isGone := !d.Alive[m.Node] || report.State == Failed; isGone && n > 0 {
+		n += damaged
 	}
 	return n
 }

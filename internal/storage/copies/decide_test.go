@@ -156,7 +156,12 @@ func TestLostMemberIsReplacedOnlyBesideTwoOthers(t *testing.T) {
 		t.Errorf("got %s, want d", got)
 	}
 
-	facts.Alive["b"] = false
+	record.Writers = []wire.NodeName{"a", "c"}
+	if got := nodeOfThird(); got != "c" {
+		t.Errorf("while it may have the last writes: got %s, want c", got)
+	}
+
+	record.Writers, facts.Alive["b"] = []wire.NodeName{"a"}, false
 	if got := nodeOfThird(); got != "c" {
 		t.Errorf("with one other copy: got %s, want c", got)
 	}
@@ -262,6 +267,21 @@ func TestColdStartPassesAMemberThatHangs(t *testing.T) {
 	facts.Stuck = map[wire.NodeName]bool{"c": true}
 	if record = Decide(record, facts).Record; record.Era != 3 || record.Members[2].Ticket != "" {
 		t.Errorf("got %+v, want a new era without the ticket of c", record)
+	}
+}
+
+func TestColdStartBlamesNoDiskWhileTheChosenMemberIsSilent(t *testing.T) {
+	record, facts := whole()
+	facts.Reports["a"], facts.Reports["b"], facts.Reports["c"] = stoppedAt("a", 2, 5), stoppedAt("b", 2, 5), stoppedAt("c", 2, 6)
+	record = Decide(record, facts).Record
+
+	for _, m := range record.Members[:2] {
+		changeReport(facts, m.Node, func(r *Report) { r.Order = m.Order.Number })
+	}
+	facts.Stuck = map[wire.NodeName]bool{"c": true}
+
+	if got, want := Decide(record, facts).Wait, (Wait{ForWriter, "c"}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
 

@@ -4,6 +4,7 @@ package copies
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/galera"
@@ -110,15 +111,24 @@ func runHungAgent(seed uint64, flaw flaw) error {
 	w.note("the agent of %s hangs", hung.name)
 	hung.isHung = true
 
-	isAtFloor := func(m Member) bool {
-		return m.Node != hung.name && int64(len(w.node(m.Node).disk.commits)) >= w.record.Floor
+	for range 300 { // the failure takes effect
+		w.work()
 	}
-	if !slices.ContainsFunc(w.record.Members, isAtFloor) {
-		return nil // it was chosen to start first, for a commit that only its disk has
+	if !w.workUntil(w.serves) && !w.rightlyAwaits(hung.name) {
+		w.fail("down: it waits with %+v", w.wait)
 	}
-
-	w.mustServeAgain()
 	return w.result(seed)
+}
+
+// rightlyAwaits reports whether a member was chosen to start first, and the other two cannot start in its place.
+// Only its disk has the last commit, or one of them was silent for a minute too, and has lost its ticket.
+func (w *world) rightlyAwaits(chosen wire.NodeName) bool {
+	others := slices.DeleteFunc(slices.Clone(w.record.Members), func(m Member) bool { return m.Node == chosen })
+	isAtFloor := func(m Member) bool { return int64(len(w.node(m.Node).disk.commits)) >= w.record.Floor }
+	lacksTicket := func(m Member) bool { return m.Ticket == "" }
+
+	isNeeded := !slices.ContainsFunc(others, isAtFloor) || slices.ContainsFunc(others, lacksTicket)
+	return isNeeded && w.record.Active == chosen && w.wait.Node == chosen && w.wait.Cause != ForNewerDisk
 }
 
 // runFormerActive cuts the active member off, and lets it rejoin without its agent. Another server may stop meanwhile.
@@ -184,7 +194,9 @@ func runMixedVersions(seed uint64, flaw flaw) error {
 			w.agent(n)
 		}
 	}
-	if !w.settle() {
+
+	// If the oldest is silent for a minute after its order, a newer one begins a second era. The status must then name the upgrade.
+	if !w.settle() && (w.record.Era == 1 || !w.namesAnUpgrade()) {
 		w.fail("down: it waits with %+v", w.wait)
 	}
 
@@ -203,6 +215,11 @@ func runMixedVersions(seed uint64, flaw flaw) error {
 		w.fail("down: it waits with %+v after all upgrades", w.wait)
 	}
 	return w.result(seed)
+}
+
+func (w *world) namesAnUpgrade() bool {
+	needsUpgrade := func(m wire.StorageMember) bool { return strings.Contains(m.Reason, "upgrade it to") }
+	return slices.ContainsFunc(Members("rows", w.record, w.facts()), needsUpgrade)
 }
 
 // runTwoMembers lets the agent of the active member die while only two members run, and the standby's reports lag.
