@@ -13,6 +13,11 @@ import (
 
 func TestDatabaseIsDeletedOnlyWithEvidenceOfOtherCopies(t *testing.T) {
 	moved := func(fx *fixture) { fx.moveAway(); fx.complete = 3 }
+	withLostWrites := func(fx *fixture) {
+		fx.record.ForcedEra = 1
+		fx.must(os.Mkdir(filepath.Join(string(fx.host.dir), "data.era-1.time"), 0o700))
+	}
+	grown := func(fx *fixture) { fx.record.UUID, fx.record.Origin = "", "c" }
 	cramped := func(fx *fixture) { fx.own().Ticket, fx.own().MayDiscard = "", true }
 
 	for name, c := range map[string]struct {
@@ -24,6 +29,7 @@ func TestDatabaseIsDeletedOnlyWithEvidenceOfOtherCopies(t *testing.T) {
 		"moved":                             {moved, deleted},
 		"moved, before its successor":       {func(fx *fixture) { moved(fx); fx.complete = 2 }, inPlace},
 		"moved by force":                    {func(fx *fixture) { moved(fx); fx.record.ForcedEra = 2 }, inPlace},
+		"moved, beside lost writes":         {func(fx *fixture) { moved(fx); withLostWrites(fx) }, inPlace},
 		"moved, in an old view":             {func(fx *fixture) { moved(fx); fx.store.isCutOff = true }, inPlace},
 		"placed again":                      {func(fx *fixture) { fx.order(copies.Place) }, setAside},
 		"placed again, in an old view":      {func(fx *fixture) { fx.order(copies.Place); fx.store.isCutOff = true }, inPlace},
@@ -31,6 +37,7 @@ func TestDatabaseIsDeletedOnlyWithEvidenceOfOtherCopies(t *testing.T) {
 		"joining with another ticket":       {func(fx *fixture) { fx.order(copies.Join); fx.own().Ticket = "new" }, setAside},
 		"beginning an era on another disk":  {func(fx *fixture) { fx.order(copies.Bootstrap); fx.own().Ticket = "new" }, inPlace},
 		"beginning the history":             {func(fx *fixture) { fx.order(copies.Bootstrap); fx.record.UUID = "" }, setAside},
+		"beginning it as the single copy":   {func(fx *fixture) { fx.order(copies.Bootstrap); grown(fx) }, inPlace},
 		"without room":                      {cramped, deleted},
 		"without room, beside one":          {func(fx *fixture) { cramped(fx); fx.complete = 1 }, inPlace},
 		"without room, in an old view":      {func(fx *fixture) { cramped(fx); fx.store.isCutOff = true }, inPlace},

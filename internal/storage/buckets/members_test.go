@@ -422,6 +422,11 @@ func testNewMemberLeavesAnAdoptedFolder(b *trio) {
 		if _, missing := os.Stat(database); !errors.Is(err, wire.ErrConflict) || missing != nil {
 			b.Errorf("%s: got %v and %v, want a refusal that leaves the database", claim, err, missing)
 		}
+
+		noError(b, next.keeper.Remove(b.row()))
+		if _, err := os.Stat(database); err != nil {
+			b.Fatalf("%s: got %v after a removal, want the folder of the other agent", claim, err)
+		}
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/testkit/storetest"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -201,6 +202,51 @@ func TestMoveKeepsTheOldFolderWhileTheNewNodeIsDown(t *testing.T) {
 	m.step(m.from, "")
 	if got := m.files(m.from); len(got) > 0 {
 		t.Errorf("got the old files %v, want none", got)
+	}
+}
+
+func TestMoveKeepsTheOldFolderIfTheNewOneFailsItsCheck(t *testing.T) {
+	t.Parallel()
+	m := newMoving(t)
+	m.advance(wire.MovePausing, wire.MovePaused)
+	m.step(m.to, wire.MoveChecking)
+	m.to.cfg.Catalogs = func(context.Context, wire.FrameDBID, func(bodies.Catalog) error) error { return wire.ErrCorrupt }
+
+	ready := *m.row()
+	ready.Status.Phase = wire.PhaseReady
+	m.must((&moveStage{Service: m.to, row: &ready, folder: m.folder(m.to)}).check(t.Context()))
+	if got := m.row().Move; got != nil {
+		t.Errorf("got %+v, want a move that has ended without its cleaning", got)
+	}
+}
+
+func TestMoveOverwritesNoFolderThatItHasNotMade(t *testing.T) {
+	t.Parallel()
+	m := newMoving(t)
+	m.write(m.to, map[string]string{"00/other": "body"})
+	m.advance(wire.MovePausing, wire.MovePaused)
+	m.step(m.to, wire.MoveCopying)
+
+	if got := m.files(m.to); len(got) != 1 || got["00/other"] != "body" {
+		t.Errorf("got the files %v, want only the one that was there", got)
+	}
+}
+
+func TestMoveThatRaftHasLostLeavesOnlyAWholeCopy(t *testing.T) {
+	t.Parallel()
+	for _, isWhole := range []bool{false, true} {
+		m := newMoving(t)
+		m.advance(wire.MovePausing, wire.MovePaused)
+		m.step(m.to, wire.MoveChecking)
+		if !isWhole {
+			m.must(os.Remove(filepath.Join(m.folder(m.to).path, markerFile)))
+		}
+
+		m.to.cfg.View = storetest.New().View
+		m.must(m.to.dropAbandonedCopies(t.Context()))
+		if got := m.files(m.to); (len(got) > 0) != isWhole {
+			t.Errorf("got the files %v of a copy that is whole: %v", got, isWhole)
+		}
 	}
 }
 

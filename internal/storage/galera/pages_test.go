@@ -10,7 +10,9 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
+	"testing/iotest"
 
 	"pgregory.net/rapid"
 )
@@ -79,6 +81,25 @@ func TestPagesThatAreNoDamage(t *testing.T) {
 		c.change(table)
 		if err := fileWith(t, table).check(t.Context(), 0, int64(len(table))); isDamage(err) != c.isDamage || (err != nil) != c.isDamage {
 			t.Errorf("%s: got %v, want damage: %v", name, err, c.isDamage)
+		}
+	}
+}
+
+func TestDoublewriteBufferIsNoDamage(t *testing.T) {
+	table := newTable(66)
+	copy(table[64*pageSize:], table[:pageSize])
+
+	for name, want := range map[string]bool{"ibdata1": false, "ibdata2": true} {
+		if err := newDir(t, map[string]string{name: string(table)}).Check(t.Context()); isDamage(err) != want {
+			t.Errorf("%s: got %v, want damage: %v", name, err, want)
+		}
+	}
+}
+
+func TestReadErrorIsDamageOnlyIfItComesFromTheDisk(t *testing.T) {
+	for cause, want := range map[error]bool{syscall.EIO: true, syscall.ENOMEM: false} {
+		if err := fileWith(t, nil).copy(t.Context(), io.Discard, iotest.ErrReader(cause), 0, pageSize); err == nil || isDamage(err) != want {
+			t.Errorf("got %v for %v, want damage: %v", err, cause, want)
 		}
 	}
 }

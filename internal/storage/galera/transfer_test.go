@@ -174,13 +174,59 @@ func TestJoinerTakesOnlyADonorWithItsCertificate(t *testing.T) {
 	}
 }
 
+// flushingServer plays the server of a donor, and counts how often it has had to stop its writes.
+type flushingServer struct {
+	dir     Dir
+	flushes int
+}
+
+func (s *flushingServer) Write(line []byte) (int, error) {
+	if string(line) != "flush tables\n" {
+		return len(line), nil
+	}
+
+	s.flushes++
+	return len(line), os.WriteFile(s.dir.join(dataName, flushedName), []byte("history:7 0"), 0o600)
+}
+
+func TestDonorNotesItsBadPageAndPausesForNoSecondCopy(t *testing.T) {
+	table := newTable(3)
+	table[pageSize+5000] ^= 1
+	donor := newDir(t, map[string]string{tableName: string(table)})
+
+	certificate, err := NewCertificate()
+	must(t, err)
+	must(t, donor.WriteCertificate(certificate))
+	config, err := donor.tlsConfig()
+	must(t, err)
+
+	joiner, err := tls.Listen("tcp", "127.0.0.1:0", config)
+	must(t, err)
+	defer joiner.Close()
+	go func() {
+		for conn, err := joiner.Accept(); err == nil; conn, err = joiner.Accept() {
+			io.Copy(io.Discard, conn)
+			conn.Close()
+		}
+	}()
+
+	server := &flushingServer{dir: donor}
+	for range 2 {
+		donation := transfer{dir: donor, address: joiner.Addr().String(), server: server}
+		if err := donation.donate(t.Context()); !isDamage(err) || donor.Damage() == "" || server.flushes != 1 {
+			t.Fatalf("got %v and the note %q after %d pauses, want noted damage after one", err, donor.Damage(), server.flushes)
+		}
+	}
+}
+
 func TestSetAsideKeepsOnlyADatabaseWithATicket(t *testing.T) {
 	incomplete, complete := newDir(t, map[string]string{"ibdata1": "x"}), newDir(t, map[string]string{"ibdata1": "x"})
 	must(t, complete.WriteTicket(Ticket{Ticket: "t", Era: 4}))
+	unreadable := newDir(t, map[string]string{"ibdata1": "x", ticketName: "{"})
 
-	for dir, want := range map[Dir]bool{incomplete: false, complete: true} {
+	for dir, want := range map[Dir]bool{incomplete: false, complete: true, unreadable: true} {
 		must(t, dir.SetAside())
-		if kept, err := dir.DeleteSetAside(func(era uint64) bool { return era != 4 }); kept != want || err != nil {
+		if kept, err := dir.DeleteSetAside(func(era uint64) bool { return era > 4 }); kept != want || err != nil {
 			t.Errorf("got kept: %v and %v, want %v", kept, err, want)
 		}
 

@@ -103,11 +103,12 @@ func TestBucketHealsDamagedPagesAndHandsOnNone(t *testing.T) {
 	first.Framedb(fmt.Sprintf("bucket move %s --from %s --to %[2]s --wait 5m", instance, first.Name), 0)
 	s.awaitHealed("framedb_objects", name)
 
-	// A check finds what no read meets.
+	// A check finds what no read meets: a page of the index by_expiry, where a name follows InnoDB's form of 0.
+	const indexEntry = "\x80\x00\x00\x00\x00\x00\x00\x00" + name
 	active, _ := s.roles()
-	s.flipBit(active, "framedb_objects", name)
+	s.flipBit(active, "framedb_objects", indexEntry)
 	active.Framedb("bucket check "+instance, 0, instance+" on "+string(active.Name)+": replacing 1 bad file")
-	s.awaitHealed("framedb_objects", name)
+	s.awaitHealed("framedb_objects", indexEntry)
 
 	s.checkObjects(active)
 	s.checkMembers(3)
