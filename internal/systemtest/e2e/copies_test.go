@@ -5,6 +5,7 @@ package e2e
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -200,10 +201,16 @@ func TestCopiesSurviveARolloutAPowerCutAndADeletedNode(t *testing.T) {
 		lost := nodes[slices.Index(namesOf(nodes), string(active))]
 		nodes = append(slices.DeleteFunc(nodes, func(n labNode) bool { return n == lost }), 4)
 
-		wantNoFailure(t, l.writeDuring(t, func() {
+		failures := l.writeDuring(t, func() {
 			onNodes(t, "remove", []labNode{lost})
 			l.awaitComplete(t, nodes...)
-		}))
+		})
+
+		// The writer's own agent may have died, with the answer to one put.
+		if len(failures) > 0 && errors.Is(failures[0], wire.ErrOutcomeUnknown) {
+			failures = failures[1:]
+		}
+		wantNoFailure(t, failures)
 		l.checkOwnRows(t, nodes...)
 	}}, step{"Remove", func(t *testing.T) {
 		inPod(t, nodes[0].String(), "bucket remove "+copiesID+" --yes --wait 3m", nil)
