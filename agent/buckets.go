@@ -13,6 +13,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/internal/fleet/outage"
 	"github.com/framedb/framedb/internal/personal"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/internal/storage/bodies"
@@ -127,11 +128,18 @@ func (a *agent) locator() pool.Locator {
 	return httpapi.Locator{Node: a.node, Password: a.password, View: a.store.View}
 }
 
+func (a *agent) outageOf(id wire.FrameDBID) string {
+	if a.peers.known() == nil { // the pool opens before gossip
+		return ""
+	}
+	return outage.Of(a.store.View(), a.members(), a.driver.Name()).Explain(id)
+}
+
 // openObjects creates the pool, which opens each instance on first use.
 func openObjects(_ context.Context, a *agent) error {
 	a.objects = pool.New(pool.Config{
 		Locator: a.locator(), BucketOf: a.buckets.BucketOf, Embedded: a.sqliteFiles.At, ObserveObject: a.damaged.ObserveObject,
-		Sentinels: a.sentinels, Logger: a.log,
+		Sentinels: a.sentinels, Logger: a.log, Outage: a.outageOf,
 		// Only instances that exist are opened, and a list of the buckets asks all at once.
 		MaxOpen: math.MaxInt,
 		// Keep stores open between sweeps, so that each sweep resumes where the last one ended.

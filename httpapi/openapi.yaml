@@ -3771,7 +3771,7 @@ components:
     Replicas: {type: integer, minimum: 1, maximum: 100, description: 'Redis members in all, the master among them'}
     Quorum: {type: integer, minimum: 1, maximum: 100, description: 'how many Sentinels must agree that the master is down; at most replicas'}
     Port: {type: integer, minimum: 0, maximum: 65535}
-    Phase: {enum: [creating, ready, degraded, removing]}
+    Phase: {enum: [creating, ready, degraded, removing, unknown], description: 'unknown takes the place of ready while a node that is down keeps the owner from reporting; events do not have it'}
     IngestResult:
       type: object
       properties:
@@ -4089,7 +4089,7 @@ components:
         node_tag: {$ref: '#/components/schemas/NodeTag'}
         node: {$ref: '#/components/schemas/NodeName'}
         role: {enum: [master, replica, unknown]}
-        health: {enum: [healthy, syncing, unreachable, stopped]}
+        health: {enum: [healthy, syncing, unreachable, stopped, unknown]}
         reason: {type: string}
         host: {type: string}
         port: {$ref: '#/components/schemas/Port'}
@@ -4165,6 +4165,7 @@ components:
       properties:
         pending: {type: array, description: what the drain waits for, items: {$ref: '#/components/schemas/DrainItem'}}
         staying: {type: array, description: what the drain does not move, items: {$ref: '#/components/schemas/DrainItem'}}
+        handover: {type: string, description: 'what other nodes have yet to take over, such as a vote'}
         drained: {type: boolean, description: 'the drain is complete, and nothing stays'}
     DrainItem:
       type: object
@@ -4642,7 +4643,7 @@ components:
         <<: &seedMember
           node_id: {type: string, description: 'node of the member, or of the master; empty until it was started'}
           role: {enum: [master, replica, unknown]}
-          health: {enum: [healthy, syncing, unreachable, stopped]}
+          health: {enum: [healthy, syncing, unreachable, stopped, unknown]}
           host: {type: string}
           port: {$ref: '#/components/schemas/Port'}
           sentinel_port: {$ref: '#/components/schemas/Port'}

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/agent/cli/internal/clitest"
-	"github.com/framedb/framedb/agent/cli/internal/command"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/findings"
 )
 
 func TestTablesShowNoStaleHealthOfADeadOwner(t *testing.T) {
@@ -15,14 +15,15 @@ func TestTablesShowNoStaleHealthOfADeadOwner(t *testing.T) {
 	st.Members[0].Alive = false // the owner of the cluster cameras and the instance archive
 	f.Answer("GET /v1/status", st)
 
-	for line, wants := range map[string][]string{
-		"status":               {"archive node-1 unknown tidb ? "},
-		"storage list":         {"archive node-1 unknown tidb ? ", "node node1 does not answer"},
-		"storage info archive": {"Phase unknown Reason node node1 does not answer"},
-		"cluster info cameras": {"Phase unknown", "Members ? of 3 ready", "node-0 redis master unknown", command.OwnerAway},
+	cluster, archive := clitest.Cluster("cameras", wire.PhaseReady), clitest.Stored("archive", wire.PhaseReady)
+	cluster.Status.Phase, archive.Status.Phase = findings.PhaseUnknown, findings.PhaseUnknown
+	f.Answer("GET /v1/clusters/cameras", cluster)
+	f.Answer("GET /v1/storage", []wire.PersistentInstance{archive})
 
-		// Programs get what the owner has observed last.
-		"cluster info cameras -o json": {`"phase": "` + string(wire.PhaseReady), `"health": "` + string(wire.HealthHealthy)},
+	for line, wants := range map[string][]string{
+		"status":               {"archive node-1 unknown tidb ? ", "node1 node node1 does not answer"},
+		"storage list":         {"archive node-1 unknown tidb ? "},
+		"cluster info cameras": {"Phase unknown", "Members ? of 3 ready"},
 	} {
 		o := clitest.Fixture{API: f}.Run(t, strings.Fields(line)...)
 		got := strings.Join(strings.Fields(o.Stdout), " ")

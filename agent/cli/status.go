@@ -99,9 +99,9 @@ func (st *statusReport) markStale() {
 		switch {
 		case c.Status.Phase != wire.PhaseReady:
 		case st.unavailable(c.Status.Owner):
-			c.Status.Phase, c.Status.Reason = command.PhaseUnknown, command.OwnerAway
+			c.Status.Phase, c.Status.Reason = findings.PhaseUnknown, findings.NoAnswer(c.Status.Owner)
 		case st.Leader == "" || slices.ContainsFunc(st.Findings, fails):
-			c.Status.Phase, c.Status.Reason = command.PhaseUnknown, "see below"
+			c.Status.Phase, c.Status.Reason = findings.PhaseUnknown, "see below"
 		}
 	}
 	for i := range st.Storage {
@@ -220,7 +220,7 @@ func worstFirst[T any](all []T, urgency func(*T) int) []T {
 }
 
 func clusterUrgency(c *wire.Cluster) int {
-	return slices.Index([]wire.Phase{wire.PhaseReady, wire.PhaseRemoving, wire.PhaseCreating, command.PhaseUnknown, wire.PhaseDegraded}, c.Status.Phase)
+	return slices.Index([]wire.Phase{wire.PhaseReady, wire.PhaseRemoving, wire.PhaseCreating, findings.PhaseUnknown, wire.PhaseDegraded}, c.Status.Phase)
 }
 
 func memberUrgency(m *wire.Member) int {

@@ -4,7 +4,7 @@ import { get, hasRole } from './api.js';
 import { poll } from './poll.js';
 import { button } from './dialog.js';
 import { createCluster, limitCluster, needsAdmin, removeCluster, scaleCluster } from './actions.js';
-import { clusterLink, currentStatus, memoryBar, phase, silentNodes } from './parts.js';
+import { clusterLink, memoryBar, phase } from './parts.js';
 import { refreshAll, allSources } from './live.js';
 
 export function clusters() {
@@ -12,9 +12,6 @@ export function clusters() {
 	const make = button('Create a cluster', createCluster, { kind: 'main', needs: 'admin' });
 	poll(3000, async (signal) => {
 		const [status, instances, activity] = await Promise.all([get('v1/status', { signal }), get('v1/instances', { signal }), get('v1/activity', { signal }), refreshAll(signal)]);
-		const silent = silentNodes(status);
-		for (const c of status.clusters) c.status = currentStatus(c.status, silent);
-
 		const sourcesByCluster = Map.groupBy(allSources(), (s) => s.cluster);
 		const usage = new Map(activity.clusters.map((c) => [c.cluster, c]));
 		const members = Map.groupBy(instances, (i) => i.cluster);
@@ -31,7 +28,7 @@ export function clusters() {
 function row(c, members, usage, sources) {
 	return [
 		clusterLink(c.name), h('span', phase(c.status), c.status.reason && h('small.reason', c.status.reason)),
-		h('span.members', Array.from({ length: c.replicas }, (_, i) => h('i', { class: members[i] ? members[i].role : 'awaited', title: members[i] ? `${members[i].framedb_id}, ${members[i].role}, ${members[i].health}` : 'starts' })), `${c.status.ready_members} of ${c.replicas}`),
+		h('span.members', Array.from({ length: c.replicas }, (_, i) => h('i', { class: ['healthy', 'syncing'].includes(members[i]?.health) ? members[i].role : 'awaited', title: members[i] ? `${members[i].framedb_id}, ${members[i].role}, ${members[i].health}` : 'starts' })), `${c.status.phase === 'unknown' ? '?' : c.status.ready_members} of ${c.replicas}`),
 		memoryBar(usage, c.max_memory), h('span.names', { title: sources.slice(0, 50).map((s) => s.source_id).join(', ') }, sources.slice(0, 20).map((s) => s.source_id).join(', ') || 'none'),
 		h('span.owner', c.status.owner ?? 'none', h('small', ` ${c.node_tag}`)),
 		[button('Scale', () => scaleCluster(c), { needs: 'admin', label: `Scale ${c.name}` }), button('Memory', () => limitCluster(c), { kind: 'quiet', needs: 'admin', label: `Change the memory of ${c.name}` }),

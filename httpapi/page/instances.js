@@ -5,7 +5,7 @@ import { onQuery, query, setQuery } from './address.js';
 import { button } from './dialog.js';
 import { empty, facts, h, head, replaceIfChanged, table } from './dom.js';
 import { byName, count, number } from './format.js';
-import { clusterLink, crumb, currentStatus, health, instanceLink, phase, reason, section, silentNodes, stableURL, storageBar } from './parts.js';
+import { clusterLink, crumb, health, instanceLink, phase, reason, section, stableURL, storageBar } from './parts.js';
 import { poll, viewSignal } from './poll.js';
 import { snippets } from './snippets.js';
 
@@ -13,16 +13,15 @@ const maxRows = 500;
 
 // readInstances returns clusters, their members and persistent instances in one form.
 async function readInstances(signal) {
-	const routes = ['clusters', 'storage', 'instances', 'status?brief=true'];
-	const [clusters, storage, resolved, status] = await Promise.all(routes.map((route) => get(`v1/${route}`, { signal })));
-	const silent = silentNodes(status);
+	const routes = ['clusters', 'storage', 'instances'];
+	const [clusters, storage, resolved] = await Promise.all(routes.map((route) => get(`v1/${route}`, { signal })));
 	const members = resolved.filter((i) => i.kind === 'memory');
 	const nodeOf = new Map(members.map((m) => [m.framedb_id, m.node]));
 
 	return [
-		...clusters.map((c) => ({ ...currentStatus(c.status, silent), id: c.name, kind: 'cluster', node: nodeOf.get(c.status.master), url: stableURL(c), cluster: c.name })),
+		...clusters.map((c) => ({ ...c.status, id: c.name, kind: 'cluster', node: nodeOf.get(c.status.master), url: stableURL(c), cluster: c.name })),
 		...members.map((m) => ({ ...m, id: m.framedb_id, kind: `Redis ${m.role === 'unknown' ? 'member' : m.role}` })),
-		...storage.map((s) => ({ ...currentStatus(s.status, silent), id: s.framedb_id, kind: s.bodies ? 'bucket' : 'database', node: s.bodies?.node ?? s.status.node, storage: s })),
+		...storage.map((s) => ({ ...s.status, id: s.framedb_id, kind: s.bodies ? 'bucket' : 'database', node: s.bodies?.node ?? s.status.node, storage: s })),
 	].sort((a, b) => byName(a.id, b.id));
 }
 

@@ -41,10 +41,9 @@ export async function readDrains(status, signal) {
 }
 
 // holds lists what a drain waits for, and what it does not move.
-function holds({ node, pending, staying }) {
+function holds({ node, pending, staying, handover }) {
 	const row = (verdict) => (item) => [item.source_id ?? item.cluster ?? item.framedb_id ?? node, verdict, item.reason, item.command && command(item.command)];
-	const rows = [...pending.map(row('is awaited')), ...staying.map(row('stays'))];
-	if (!rows.length) rows.push(row('is awaited')({ reason: 'other nodes have yet to take over its vote or its clusters' }));
+	const rows = [...(handover ? [{ reason: `it has ${handover}` }] : []), ...pending].map(row('is awaited')).concat(staying.map(row('stays')));
 	const title = `What holds ${node}`;
 
 	return section(title, h('div.panel.labelled', table(title, [['Name'], ['State'], ['Reason'], ['To move it']], rows.slice(0, maxHolds))),
@@ -70,7 +69,9 @@ function liveness(m, drain) {
 	if (m.draining && drain?.drained) return state('ok', m.alive ? 'drained' : 'off');
 	if (!m.alive) return state('warning', 'does not answer');
 	if (!m.draining) return state('ok', m.leader ? 'alive, leader' : 'alive');
-	return state('warning', drain?.staying.some((item) => item.framedb_id) ? 'draining, and its data stays' : 'draining');
+	if (!drain || drain.handover || drain.pending.length) return state('warning', 'draining');
+
+	return state('warning', drain.staying.every((item) => item.framedb_id) ? 'drained, except for its data' : 'still in use');
 }
 
 function nodeState(m, drains) {

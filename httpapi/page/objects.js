@@ -8,7 +8,7 @@ import { button } from './dialog.js';
 import { poll, viewSignal } from './poll.js';
 import { folderGrid, looksLikePictures, lookUp } from './folder.js';
 import { linkTable } from './links.js';
-import { currentStatus, instanceLink, silentNodes } from './parts.js';
+import { instanceLink } from './parts.js';
 import { folderAddress as link, preview } from './preview.js';
 import { onStored, upload } from './upload.js';
 import { bytes, date, shell } from './format.js';
@@ -89,12 +89,12 @@ export function objects(id = '', ...folder) {
 // drawOutage says at once why a listing may fail, which takes many seconds to do so.
 function drawOutage(el, id, status) {
 	const instance = status.storage.find((s) => s.framedb_id === id) ?? status.clusters.find((c) => c.name === id);
-	const { phase, reason } = instance ? currentStatus(instance.status, silentNodes(status)) : {};
+	const { phase, reason } = instance?.status ?? {};
 	const text = ['unknown', 'degraded'].includes(phase) ? `${id} may be unavailable: ${reason}` : '';
 	replaceIfChanged(el, text, () => text !== '' && h('p.hint', state('wrong', text)));
 }
 
-const statusOfToken = async () => ({ members: [], clusters: [], storage: (await instancesOfToken()).map((name) => ({ framedb_id: name, status: {} })) });
+const statusOfToken = async () => ({ clusters: [], storage: (await instancesOfToken()).map((name) => ({ framedb_id: name })) });
 
 // read fetches the next page of a folder and appends it.
 async function read(id, prefix, signal, before = { folders: [], objects: [], next: '' }) {

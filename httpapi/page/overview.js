@@ -8,7 +8,7 @@ import { jobTable } from './jobs.js';
 import { allCameras, refreshAll, refreshWithStages, sourceAddress } from './live.js';
 import { forEachLimited, Picture, showOnce } from './pictures.js';
 import { briefNodes, readDrains } from './nodes.js';
-import { clusterLink, currentStatus, memoryBar, phase, reason, section, silentNodes, storageBar } from './parts.js';
+import { clusterLink, memoryBar, phase, reason, section, storageBar } from './parts.js';
 import { framePlots } from './plots.js';
 import { traffic } from './traffic.js';
 import { count, memory, number, sentence, sum, time } from './format.js';
@@ -55,7 +55,7 @@ export function overview() {
 		verdict();
 		storeRates.hidden = !status.clusters.length && !status.storage.length;
 		rates.hidden = allCameras().every((s) => s.empty) && !activity?.rates.some((p) => p.frames > 0);
-		const silent = silentNodes(status, reported);
+		const silent = new Set(reported?.filter((f) => f.check === 'members').map((f) => f.node));
 		const parts = [status.clusters, status.storage, status.members, [...silent], drains, activity?.clusters, activity?.storage];
 		replaceIfChanged(all, JSON.stringify(parts), () => (status.clusters.length + status.storage.length ? [tables(status, activity, drains, silent)] : [
 			!session.personal && empty('Store a file', 'A bucket keeps objects on disk. Programs write and read them by its ID.', 'framedb bucket create archive', 'framedb object put archive/ FILE'),
@@ -151,6 +151,12 @@ function findingFigure(f, age, signal) {
 		return h('span.frame', img);
 	}
 	return h('div.proof', f.age_ms ? [age, f.group ? 'behind' : 'silent'] : icon(f.grade));
+}
+
+// The findings know of a silent node some seconds before the status does.
+function currentStatus(stored, silent) {
+	const isStale = stored.phase === 'ready' && silent.has(stored.owner);
+	return isStale ? { ...stored, phase: 'unknown', reason: `node ${stored.owner} does not answer` } : stored;
 }
 
 function tables(status, activity, drains, silent) {

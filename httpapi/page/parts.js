@@ -9,7 +9,7 @@ export const clusterLink = (name) => h('a', { href: `#/clusters/${path(name)}` }
 export const instanceLink = (id, text = id) => h('a', { href: `#/instances/${path(id)}` }, text);
 
 export const reason = (item) => item.reason && h('small.reason', item.reason);
-export const health = (member) => state({ healthy: 'ok', syncing: 'warning' }[member.health] ?? 'wrong', member.health);
+export const health = (member) => state({ healthy: 'ok', syncing: 'warning', unknown: 'warning' }[member.health] ?? 'wrong', member.health);
 
 // phase takes the status of a cluster or a persistent instance, and the number of copies that it should have.
 export function phase(status, copies = 1) {
@@ -17,18 +17,6 @@ export function phase(status, copies = 1) {
 
 	const complete = status.complete_copies ?? 0;
 	return copies > 1 ? state(complete < copies ? 'warning' : 'ok', `ready, ${complete}/${copies} copies`) : state('ok', 'ready');
-}
-
-// silentNodes returns the names of the nodes that do not answer. The findings know them some seconds before the status.
-export const silentNodes = (status, findings = []) => new Set([
-	...status.members.filter((m) => !m.alive).map((m) => m.name),
-	...findings.filter((f) => f.check === 'members').map((f) => f.node),
-]);
-
-// currentStatus does not call a cluster or an instance ready whose owner cannot report any more.
-export function currentStatus(stored, silent) {
-	const isStale = stored.phase === 'ready' && silent.has(stored.owner);
-	return isStale ? { ...stored, phase: 'unknown', reason: `node ${stored.owner} does not answer` } : stored;
 }
 
 export function memoryBar(usage, limit) {

@@ -13,7 +13,7 @@ func TestDrainSaysWhatHoldsIt(t *testing.T) {
 	b.confirm("Drain the node", "framedb node drain edge-1")
 	b.click("See what holds edge-1")
 	b.waitForRow(`^corpus\|stays\|its data is only on the node\|framedb bucket move corpus --to NEW$`)
-	b.waitForText("td .state", "draining, and its data stays")
+	b.waitForText("td .state", "drained, except for its data")
 	b.checkLayout("drain-narrow", narrowWidth, narrowHeight)
 	b.checkLayout("drain", wideWidth, wideHeight)
 }
@@ -46,4 +46,9 @@ func TestDialogsTakeTheSizesOfTheCommandLine(t *testing.T) {
 	b.fill("size", "10GB")
 	b.confirm("Create the bucket", "framedb bucket create corpus --node-tag node-1 --size 10GB")
 	b.waitForFact(` of 9\.3 GiB$`)
+
+	b.click("Resize")
+	b.fill("size", "1.5Gi")
+	b.confirm("Resize the bucket", "framedb bucket update corpus --size 1.5Gi")
+	b.waitForFact(` of 1\.5 GiB$`)
 }

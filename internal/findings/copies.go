@@ -79,25 +79,37 @@ func incompleteCopies(s *wire.Status, now time.Time) (list []wire.Finding) {
 			continue
 		}
 
-		for _, m := range p.Members {
-			if m.Complete {
-				continue
-			}
-
-			f := wire.Finding{Grade: wire.GradeWarning, Check: FrameDBs, Storage: p.ID, Command: "framedb storage info " + string(p.ID),
-				What:   fmt.Sprintf("%s has %d of its %d copies; the one on %s is not complete: %s", NameOf(&p), p.Status.CompleteCopies, p.Copies, m.Node, m.Reason),
-				Remedy: "If that does not pass, look at that node and the log of its agent."}
-			if m.Command != "" {
-				f.Remedy, f.Command = "Bring that copy back, or make a new one.", m.Command
-			}
-			list = append(list, f)
-		}
+		list = append(list, missingMembers(s, &p)...)
 
 		if at := p.Status.ForcedAt; now.Sub(at) < lossIsReportedFor {
 			list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: FrameDBs, Storage: p.ID,
 				What:   fmt.Sprintf("%s may have lost its last writes, because a move was forced at %s", NameOf(&p), at.Format(time.RFC3339)),
 				Remedy: "Write again what your programs wrote just before the outage. This finding ends after an hour."})
 		}
+	}
+	return list
+}
+
+// missingMembers has a finding for each incomplete member. Without a leader, nobody counts the copies.
+func missingMembers(s *wire.Status, p *wire.PersistentInstance) (list []wire.Finding) {
+	if p.Status.Phase == PhaseUnknown && p.HasCopies() && s.Leader == "" {
+		return []wire.Finding{{Grade: wire.GradeWrong, Check: FrameDBs, Storage: p.ID, Command: "framedb storage info " + string(p.ID),
+			What:   fmt.Sprintf("%s may be unavailable: %s", NameOf(p), p.Status.Reason),
+			Remedy: "It needs two of its three nodes. Start the nodes that are down."}}
+	}
+
+	for _, m := range p.Members {
+		if m.Complete {
+			continue
+		}
+
+		f := wire.Finding{Grade: wire.GradeWarning, Check: FrameDBs, Storage: p.ID, Command: "framedb storage info " + string(p.ID),
+			What:   fmt.Sprintf("%s has %d of its %d copies; the one on %s is not complete: %s", NameOf(p), p.Status.CompleteCopies, p.Copies, m.Node, m.Reason),
+			Remedy: "If that does not pass, look at that node and the log of its agent."}
+		if m.Command != "" {
+			f.Remedy, f.Command = "Bring that copy back, or make a new one.", m.Command
+		}
+		list = append(list, f)
 	}
 	return list
 }

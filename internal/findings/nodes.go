@@ -8,6 +8,13 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
+// These take the place of a ready phase and of a good health in answers, while a node that is down
+// keeps the owner from reporting. They are never stored.
+const (
+	PhaseUnknown  wire.Phase  = "unknown"
+	HealthUnknown wire.Health = "unknown"
+)
+
 // NodeOfData returns the node whose disk has an instance's files or its database, so that no other node can serve it.
 // It returns "" if there is none.
 func NodeOfData(p *wire.PersistentInstance, driver string) wire.NodeName {
@@ -35,8 +42,19 @@ func IsDead(s *wire.Status, node wire.NodeName) bool {
 	return slices.ContainsFunc(s.Members, func(m wire.Member) bool { return m.Name == node && !m.Alive })
 }
 
-// NoAnswer returns the reason that lists show for the instances of a node that is down.
-func NoAnswer(node wire.NodeName) string { return fmt.Sprintf("node %s does not answer", node) }
+// NoAnswer returns the reason that lists show for the instances of nodes that are down. It needs at least one.
+func NoAnswer(nodes ...wire.NodeName) string {
+	last := len(nodes) - 1
+	if last == 0 {
+		return fmt.Sprintf("node %s does not answer", nodes[0])
+	}
+
+	others := make([]string, last)
+	for i := range others {
+		others[i] = string(nodes[i])
+	}
+	return fmt.Sprintf("nodes %s and %s do not answer", strings.Join(others, ", "), nodes[last])
+}
 
 // waitsForDeadNode reports whether an instance is unavailable until a dead node returns.
 func waitsForDeadNode(s *wire.Status, p *wire.PersistentInstance) bool {

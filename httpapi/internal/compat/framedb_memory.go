@@ -66,6 +66,9 @@ func memberInfoOf(r wire.Resolved) memberInfo {
 // memoryInfoOf describes a cluster, using only the store. id is the cluster's name or the
 // ID of one of its members.
 func (s *Service) memoryInfoOf(v *state.View, id wire.FrameDBID, row *wire.Cluster) memoryInfo {
+	outage := s.cfg.Control.Outage(v)
+	row = outage.Cluster(row)
+
 	info := memoryInfo{
 		ID: id, Cluster: row.Name, NodeTag: row.NodeTag, Selector: map[string]wire.NodeTag{nodeLabel: row.NodeTag},
 		Status: row.Status.Phase, Reason: row.Status.Reason, memberInfo: memberInfo{Role: wire.RoleUnknown, Health: wire.HealthStopped},
@@ -75,10 +78,10 @@ func (s *Service) memoryInfoOf(v *state.View, id wire.FrameDBID, row *wire.Clust
 		info.Metadata = json.RawMessage("{}")
 	}
 	for _, i := range v.InstancesOf(row.Name) {
-		info.Instances = append(info.Instances, memberRow{i.ID, memberInfoOf(s.cfg.Control.Resolved(i))})
+		info.Instances = append(info.Instances, memberRow{i.ID, memberInfoOf(s.cfg.Control.Resolved(outage.Member(i)))})
 	}
 	if i, err := control.MemberIn(v, id); err == nil {
-		info.memberInfo = memberInfoOf(s.cfg.Control.Resolved(i))
+		info.memberInfo = memberInfoOf(s.cfg.Control.Resolved(outage.Member(i)))
 	}
 	return info
 }
@@ -88,7 +91,8 @@ func (s *Service) memoryInfoNow(ctx context.Context, id wire.FrameDBID, row *wir
 	v := s.cfg.Store.View()
 	info := s.memoryInfoOf(v, id, row)
 	if i, err := control.MemberIn(v, id); err == nil {
-		info.memberInfo = memberInfoOf(s.cfg.Control.WithCurrentRole(ctx, s.cfg.Control.Resolved(i), i.ID != id))
+		stored := s.cfg.Control.Resolved(s.cfg.Control.Outage(v).Member(i))
+		info.memberInfo = memberInfoOf(s.cfg.Control.WithCurrentRole(ctx, stored, i.ID != id))
 	}
 	return info
 }

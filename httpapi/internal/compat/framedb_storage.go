@@ -166,7 +166,8 @@ func (s *Service) ListStorage(c *gin.Context) (web.Reply, error) {
 		return web.Reply{}, err
 	}
 	infos := []storageInfo{}
-	for _, p := range s.cfg.Store.View().PersistentInstances() {
+	v := s.cfg.Store.View()
+	for _, p := range s.cfg.Control.Outage(v).AllStorage(v.PersistentInstances()) {
 		if !wanted.matches(p.ID, p.NodeTag, p.Status.Node, p.Status.Phase) {
 			continue
 		}
@@ -180,11 +181,12 @@ func (s *Service) GetStorage(c *gin.Context) (web.Reply, error) {
 	if err != nil {
 		return web.Reply{}, err
 	}
-	row, err := control.PersistentIn(s.cfg.Store.View(), id)
+	v := s.cfg.Store.View()
+	row, err := control.PersistentIn(v, id)
 	if err != nil {
 		return web.Reply{}, err
 	}
-	return web.OK(s.storageInfoOf(row))
+	return web.OK(s.storageInfoOf(s.cfg.Control.Outage(v).Storage(row)))
 }
 
 func (s *Service) CreateStorage(c *gin.Context, in *newStorage) (web.Reply, error) {

@@ -35,7 +35,9 @@ type clusterInfo struct {
 // infoOf describes a cluster. It asks Sentinel for the master's port, and uses the last
 // known port if no Sentinel responds within control.roleLookupTimeout.
 func (s *Service) infoOf(ctx context.Context, c *wire.Cluster) clusterInfo {
-	members := s.cfg.Store.View().InstancesOf(c.Name)
+	v := s.cfg.Store.View()
+	c = s.cfg.Control.Outage(v).Cluster(c)
+	members := v.InstancesOf(c.Name)
 	entry := wire.NodeEntryOf(wire.Mapping{Cluster: c.Name}, web.RowsOf(members), s.cfg.Namespace)
 	info := clusterInfo{
 		ID: c.Name, NodeTag: c.NodeTag, Namespace: s.cfg.Namespace,

@@ -9,7 +9,15 @@ import (
 	"strconv"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/fleet/outage"
+	"github.com/framedb/framedb/raftstore/state"
 )
+
+// Outage corrects the rows of a view before an answer shows them.
+func (s *Service) Outage(v *state.View) outage.Outage {
+	return outage.Of(v, s.cfg.Members(), s.cfg.Driver)
+}
 
 // WithCurrentRole updates r with its current role from Sentinel. If master is true, it
 // returns the current master instead. If no Sentinel responds within a second, it keeps
@@ -25,7 +33,7 @@ func (s *Service) WithCurrentRole(ctx context.Context, r wire.Resolved, master b
 		return r
 	}
 	if now, found := v.Instance(t.ID); master && found {
-		r = s.Resolved(now)
+		r = s.Resolved(s.Outage(v).Member(now))
 	}
 	switch addr := (wire.Endpoint{Host: r.Host, Port: r.Port}); {
 	case t.Master == addr:
@@ -56,8 +64,11 @@ func (s *Service) ResolvedStorage(p *wire.PersistentInstance) wire.Resolved {
 		ID: p.ID, Kind: wire.KindStorage, NodeTag: p.NodeTag, Node: p.Status.Node, Role: wire.RoleUnknown,
 		Health: wire.HealthUnreachable, Reason: p.Status.Reason, ModifyIndex: p.ModifyIndex,
 	}}
-	if p.Status.Phase == wire.PhaseReady {
+	switch p.Status.Phase {
+	case wire.PhaseReady:
 		r.Health = wire.HealthHealthy
+	case findings.PhaseUnknown:
+		r.Health = findings.HealthUnknown
 	}
 	if p.Status.Node == s.cfg.Node {
 		r.Socket = p.Status.Socket

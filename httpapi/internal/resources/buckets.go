@@ -52,8 +52,9 @@ func (s *Service) measureBuckets(c *gin.Context, rows []*wire.PersistentInstance
 		return s.cfg.Usage(ctx, id)
 	}
 
+	outage := s.cfg.Control.Outage(s.cfg.Store.View())
 	for i, use := range fresh.Of(c.Request.Context(), usage, rows) {
-		buckets[i] = control.BucketOf(rows[i])
+		buckets[i] = control.BucketOf(outage.Storage(rows[i]))
 		buckets[i].Unreachable = use.Unreachable
 		if use.Unreachable == "" {
 			buckets[i].Bytes = &use.Used

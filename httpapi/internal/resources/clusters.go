@@ -15,12 +15,20 @@ func (s *Service) ListClusters(c *gin.Context) (control.ViewQuery, error) {
 	scope := web.ScopeOf(c)
 	isHidden := func(row *wire.Cluster) bool { return scope.Instance(wire.FrameDBID(row.Name)) != nil }
 
-	return func(v *state.View) (any, error) { return web.RowsIn(slices.DeleteFunc(v.Clusters(), isHidden)), nil }, nil
+	return func(v *state.View) (any, error) {
+		return web.RowsIn(s.cfg.Control.Outage(v).Clusters(slices.DeleteFunc(v.Clusters(), isHidden))), nil
+	}, nil
 }
 
 func (s *Service) GetCluster(c *gin.Context) (control.ViewQuery, error) {
 	name, err := web.PathName[wire.ClusterName](c, "name")
-	return func(v *state.View) (any, error) { return control.ClusterIn(v, name) }, err
+	return func(v *state.View) (any, error) {
+		row, err := control.ClusterIn(v, name)
+		if err != nil {
+			return nil, err
+		}
+		return s.cfg.Control.Outage(v).Cluster(row), nil
+	}, err
 }
 
 // createCluster tells "across_nodes": false from its absence.

@@ -22,14 +22,15 @@ func (s *Service) ListInstances(c *gin.Context) (control.ViewQuery, error) {
 	return func(v *state.View) (any, error) {
 		memory := slices.DeleteFunc(instancesIn(v, cluster), func(i *wire.Instance) bool { return scope.Instance(i.ID) != nil })
 		storage := allowedStorage(scope, v.PersistentInstances())
+		outage := s.cfg.Control.Outage(v)
 		return web.Rows(func(yield func(any) bool) {
 			for _, i := range memory {
-				if (tag == "" || i.NodeTag == tag) && !yield(s.cfg.Control.Resolved(i)) {
+				if (tag == "" || i.NodeTag == tag) && !yield(s.cfg.Control.Resolved(outage.Member(i))) {
 					return
 				}
 			}
 			for _, p := range storage {
-				if cluster == "" && (tag == "" || p.NodeTag == tag) && !yield(s.cfg.Control.ResolvedStorage(p)) {
+				if cluster == "" && (tag == "" || p.NodeTag == tag) && !yield(s.cfg.Control.ResolvedStorage(outage.Storage(p))) {
 					return
 				}
 			}
@@ -69,13 +70,14 @@ func (s *Service) GetInstance() web.Handler {
 func (s *Service) queryInstance(c *gin.Context) (control.ViewQuery, error) {
 	id, err := web.PathName[wire.FrameDBID](c, "framedb_id")
 	return func(v *state.View) (any, error) {
+		outage := s.cfg.Control.Outage(v)
 		if p, found := v.Persistent(id); found {
-			return s.cfg.Control.ResolvedStorage(p), nil
+			return s.cfg.Control.ResolvedStorage(outage.Storage(p)), nil
 		}
 		i, err := control.MemberIn(v, id)
 		if err != nil {
 			return nil, err
 		}
-		return s.cfg.Control.Resolved(i), nil
+		return s.cfg.Control.Resolved(outage.Member(i)), nil
 	}, err
 }

@@ -76,8 +76,15 @@ func (s *Service) DrainStatus(c *gin.Context) (web.Reply, error) {
 
 	status := s.cfg.Planner.DrainStatus(c.Request.Context(), v, name)
 	s.addUnsent(c.Request, &status, v, name)
-	status.Drained = len(status.Pending)+len(status.Staying) == 0 && s.cfg.Planner.HasHandedOver(v, node)
-	return web.OK(status)
+	handover := s.cfg.Planner.Handover(v, node)
+	status.Drained = node.Draining && handover == "" && len(status.Pending)+len(status.Staying) == 0
+	return web.OK(drainStatus{status, handover})
+}
+
+type drainStatus struct {
+	wire.DrainStatus
+	// Handover describes what other nodes have yet to take over, such as "a vote".
+	Handover string `json:"handover,omitempty"`
 }
 
 // checkCurrent runs a check, and catches up with the leader before it believes a failure.

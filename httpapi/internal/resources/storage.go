@@ -13,13 +13,19 @@ import (
 func (s *Service) ListStorage(c *gin.Context) (control.ViewQuery, error) {
 	scope := web.ScopeOf(c)
 	return func(v *state.View) (any, error) {
-		return web.RowsIn(allowedStorage(scope, v.PersistentInstances())), nil
+		return web.RowsIn(s.cfg.Control.Outage(v).AllStorage(allowedStorage(scope, v.PersistentInstances()))), nil
 	}, nil
 }
 
 func (s *Service) GetStorage(c *gin.Context) (control.ViewQuery, error) {
 	id, err := web.PathName[wire.FrameDBID](c, "framedb_id")
-	return func(v *state.View) (any, error) { return control.PersistentIn(v, id) }, err
+	return func(v *state.View) (any, error) {
+		row, err := control.PersistentIn(v, id)
+		if err != nil {
+			return nil, err
+		}
+		return s.cfg.Control.Outage(v).Storage(row), nil
+	}, err
 }
 
 // notedStorage is the answer to a change of a persistent instance.

@@ -9,6 +9,7 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/fleet/outage"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -74,7 +75,8 @@ func (s *Service) statusOf(v *state.View, brief bool) wire.Status {
 		Deployment: s.cfg.Store.Deployment(), Members: members, Sources: v.CountSources(), Mappings: v.CountMappings(),
 	}
 	if !brief {
-		status.Clusters, status.Storage = web.RowsOf(v.Clusters()), web.RowsOf(v.PersistentInstances())
+		down := outage.Of(v, members, s.cfg.Driver)
+		status.Clusters, status.Storage = web.RowsOf(down.Clusters(v.Clusters())), web.RowsOf(down.AllStorage(v.PersistentInstances()))
 		status.SharedTags, status.Stores = v.SharedTags(), s.cfg.Stores
 	}
 	return status

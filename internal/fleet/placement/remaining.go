@@ -9,13 +9,13 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// HasHandedOver reports whether a node is draining and has no RemainingWork.
-func (p *Planner) HasHandedOver(v *state.View, n *wire.Node) bool {
+// Handover returns the RemainingWork of a node.
+func (p *Planner) Handover(v *state.View, n *wire.Node) string {
 	st := wire.Status{Driver: n.Driver, Members: p.members()}
 	for _, c := range v.Clusters() {
 		st.Clusters = append(st.Clusters, *c)
 	}
-	return n.Draining && RemainingWork(&st, n.Name) == ""
+	return RemainingWork(&st, n.Name)
 }
 
 // RemainingWork describes the work that a draining node still has to hand over. It returns "" if

@@ -88,8 +88,13 @@ func (b *backend) release(o *instance, err error) {
 	b.pool.release(o)
 }
 
-// explain adds the instance's ID to the error of a database that does not answer.
+// explain adds the instance's ID, and its nodes that are down, to the error of a database that does not answer.
 func (b *backend) explain(err error) error {
+	if errors.Is(err, wire.ErrUnavailable) && b.pool.cfg.Outage != nil {
+		if outage := b.pool.cfg.Outage(b.id); outage != "" {
+			return fmt.Errorf("instance %q is unavailable, and its %s: %w", b.id, outage, err)
+		}
+	}
 	if !errors.Is(err, wire.ErrUnavailable) || !sqlconn.IsConnectionError(err) {
 		return err
 	}

@@ -47,6 +47,9 @@ type Config struct {
 	// ObserveObject gets the result of each Open, Stat and Delete of a visible object, and of each
 	// successful Put. It is called concurrently, and must not block. It may be nil.
 	ObserveObject func(id wire.FrameDBID, key objects.Key, err error)
+	// Outage names the nodes of an instance that are down, for the error of a call. It returns "" if there are none.
+	// Only an agent sets it.
+	Outage func(wire.FrameDBID) string
 	// RefreshAddress is set for a Locator with a cache. It fetches an instance's active address, which
 	// the next Locate returns. Unlike Doubt, it does not make concurrent calls of Locate wait.
 	RefreshAddress func(ctx context.Context, id wire.FrameDBID)

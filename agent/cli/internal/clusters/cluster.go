@@ -3,13 +3,13 @@ package clusters
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/agent/cli/internal/command"
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/findings"
 )
 
 func clusterCommand(a *command.App) *cobra.Command {
@@ -65,31 +65,7 @@ func clusterInfo(ctx context.Context, s *command.Session, args []string) error {
 	if sentinelErr == nil {
 		d.Topology = &topology
 	}
-	return s.Print(d, func() {
-		if isDead(ctx, s, cluster.Status.Owner) {
-			d.markStale()
-		}
-		printDetails(s, &d, sentinelErr)
-	})
-}
-
-// isDead reports whether the agent knows that a node is dead.
-func isDead(ctx context.Context, s *command.Session, node wire.NodeName) bool {
-	st, err := s.Client.Status(ctx)
-	return err == nil && slices.ContainsFunc(st.Members, func(m wire.Member) bool { return m.Name == node && !m.Alive })
-}
-
-// markStale replaces the good news that a dead owner has left behind by "unknown".
-func (d *clusterDetails) markStale() {
-	if st := &d.Cluster.Status; st.Phase == wire.PhaseReady {
-		st.Phase, st.Reason = command.PhaseUnknown, command.OwnerAway
-	}
-
-	for i := range d.Members {
-		if m := &d.Members[i]; m.Health == wire.HealthHealthy {
-			m.Health, m.Reason = command.HealthUnknown, command.OwnerAway
-		}
-	}
+	return s.Print(d, func() { printDetails(s, &d, sentinelErr) })
 }
 
 func printDetails(s *command.Session, d *clusterDetails, sentinelErr error) {
@@ -193,7 +169,7 @@ orphaned two minutes later are deleted; --dry-run scans once and deletes nothing
 
 // readyMembers returns the number of ready members, or "?" if that is stale.
 func readyMembers(c *wire.Cluster) string {
-	if c.Status.Phase == command.PhaseUnknown {
+	if c.Status.Phase == findings.PhaseUnknown {
 		return "?"
 	}
 	return fmt.Sprint(c.Status.ReadyMembers)

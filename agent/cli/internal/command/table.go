@@ -128,12 +128,3 @@ func Millis(n int64) time.Duration { return time.Duration(n) * time.Millisecond 
 func HostPort(e wire.Endpoint) string { return net.JoinHostPort(e.Host, strconv.Itoa(e.Port)) }
 
 func LocalTime(t time.Time) string { return t.Local().Format(time.RFC3339) }
-
-// PhaseUnknown is shown for a stored phase that its owner cannot keep up to date.
-const PhaseUnknown wire.Phase = "unknown"
-
-// HealthUnknown is the same for a member's health.
-const HealthUnknown wire.Health = "unknown"
-
-// OwnerAway is the reason that is shown with them.
-const OwnerAway = "its owner is unavailable"

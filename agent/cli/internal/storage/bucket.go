@@ -11,6 +11,7 @@ import (
 	"github.com/framedb/framedb/agent/cli/internal/command"
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/findings"
 )
 
 func bucketCommand(a *command.App) *cobra.Command {
@@ -101,6 +102,8 @@ func knownCopies(b *wire.Bucket) string {
 	switch {
 	case b.Copies == 0:
 		return "unknown"
+	case b.Copies > 1 && b.Status.Phase == findings.PhaseUnknown:
+		return fmt.Sprintf("?/%d", b.Copies)
 	case b.Copies > 1:
 		return fmt.Sprintf("%d/%d", b.Status.CompleteCopies, b.Copies)
 	}

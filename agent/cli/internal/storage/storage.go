@@ -28,39 +28,18 @@ processor time of a bucket's. list, info and update also cover the database of a
 
 func listStorage(ctx context.Context, s *command.Session, _ []string) error {
 	all, err := s.Client.PersistentInstances(ctx)
-	return s.Result(command.NotNil(all), err, func() {
-		markDeadOwners(ctx, s, all)
-		StorageTable(s, all)
-	})
+	return s.Result(command.NotNil(all), err, func() { StorageTable(s, all) })
 }
 
 func showStorage(ctx context.Context, s *command.Session, args []string) error {
 	p, err := s.Client.PersistentInstance(ctx, wire.FrameDBID(args[0]))
-	return s.Result(p, err, func() {
-		one := []wire.PersistentInstance{p}
-		markDeadOwners(ctx, s, one)
-		printStorage(s, &one[0])
-	})
-}
-
-// markDeadOwners calls MarkStale for the instances of dead nodes. Without a status, it changes nothing.
-func markDeadOwners(ctx context.Context, s *command.Session, all []wire.PersistentInstance) {
-	status, err := s.Client.Status(ctx)
-	if err != nil {
-		return
-	}
-
-	for i := range all {
-		if findings.IsDead(&status, all[i].Status.Owner) {
-			MarkStale(&all[i].Status)
-		}
-	}
+	return s.Result(p, err, func() { printStorage(s, &p) })
 }
 
 // MarkStale removes the good news that an unavailable owner has left behind.
 func MarkStale(status *wire.StorageStatus) {
 	if status.Phase == wire.PhaseReady {
-		status.Phase, status.Reason = command.PhaseUnknown, findings.NoAnswer(status.Owner)
+		status.Phase, status.Reason = findings.PhaseUnknown, findings.NoAnswer(status.Owner)
 	}
 	status.Ready = wire.StorageReplicas{}
 }
@@ -85,7 +64,7 @@ func sizeOf(p *wire.PersistentInstance) string {
 // readyServers returns "1/1 3/3 2/2" for PD, TiKV and TiDB, or one fraction for a single
 // server. It returns "?" if the stored counts are stale.
 func readyServers(p *wire.PersistentInstance) string {
-	if p.Status.Phase == command.PhaseUnknown && !p.HasCopies() { // the leader counts those
+	if p.Status.Phase == findings.PhaseUnknown {
 		return "?"
 	}
 
@@ -136,7 +115,7 @@ func countServers(p *wire.PersistentInstance) (ready, wanted int) {
 }
 
 func StorageUrgency(p *wire.PersistentInstance) int {
-	return slices.Index([]wire.Phase{wire.PhaseReady, wire.PhaseRemoving, wire.PhaseCreating, command.PhaseUnknown, wire.PhaseDegraded}, p.Status.Phase)
+	return slices.Index([]wire.Phase{wire.PhaseReady, wire.PhaseRemoving, wire.PhaseCreating, findings.PhaseUnknown, wire.PhaseDegraded}, p.Status.Phase)
 }
 
 func printStorage(s *command.Session, p *wire.PersistentInstance) {

@@ -18,7 +18,7 @@ class Bucket:
 
     name: str
     state: str
-    """One of "creating", "ready", "degraded", "removing", and "unreachable" if a ready one did not answer."""
+    """One of "creating", "ready", "degraded", "removing", "unreachable" if it did not answer, and "unknown" if nobody reports on it."""
     reason: str
     """Why it is not ready, or ""."""
     bytes: int | None
@@ -38,7 +38,7 @@ class Bucket:
 
 def _bucket(fields: dict[str, Any]) -> Bucket:
     status, bodies = fields["status"], fields["bodies"]
-    unreachable = fields.get("unreachable", "") if status["phase"] == "ready" else ""
+    unreachable = fields.get("unreachable", "") if status["phase"] in ("ready", "unknown") else ""
 
     return Bucket(
         name=fields["framedb_id"],

@@ -28,7 +28,7 @@ class PersistentInstance:
     framedb_id: str
     node_tag: str
     phase: str
-    """One of "creating", "ready", "degraded" and "removing"."""
+    """One of "creating", "ready", "degraded", "removing", and "unknown" while its node is down."""
     reason: str
     """Why it is not ready, or ""."""
     url: str
