@@ -89,7 +89,9 @@ func openBackups(_ context.Context, a *agent) error {
 	}
 	a.backups.doubts = a.clocks.Doubts
 	a.backups.links = func(id wire.FrameDBID) []string { return a.store.View().LinkFolders(id) }
-	a.backups.identity = func(id wire.FrameDBID) string { return a.store.View().BucketIdentity(id) }
+	a.backups.identity = func(id wire.FrameDBID) string {
+		return httpapi.BackupIdentity(a.store.View(), a.store.Deployment(), id)
+	}
 	a.lifecycle.started("backup targets", func(context.Context) error { a.backups.close(); return nil })
 	return nil
 }

@@ -54,7 +54,7 @@ func (c *Client) UpdateCluster(ctx context.Context, name wire.ClusterName, updat
 // stop; after that, removal continues in the background. The cluster's sources move to the
 // least loaded remaining cluster on the node tag.
 //
-// Errors: ErrNotFound, ErrOutcomeUnknown.
+// Errors: ErrTimeout, ErrNotFound, ErrOutcomeUnknown.
 func (c *Client) RemoveCluster(ctx context.Context, name wire.ClusterName, wait time.Duration) (wire.RemovedCluster, error) {
 	return doJSON[wire.RemovedCluster](ctx, c, newRequest(http.MethodDelete, clustersPath).at(name).waiting(wait))
 }

@@ -95,7 +95,8 @@ func (r *Recording) Frames(ctx context.Context, period wire.Period, opts Recordi
 }
 
 func (r *Recording) open(ctx context.Context, req request, opts RecordingOptions) (*Clip, error) {
-	res, err := r.get(ctx, req.with("wait", strconv.FormatBool(!opts.NoWait)))
+	// The readers deliver what there is, and then fail if it may be incomplete.
+	res, err := r.get(ctx, req.with("wait", strconv.FormatBool(!opts.NoWait)).with("partial", "true"))
 	if err != nil {
 		return nil, err
 	}

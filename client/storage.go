@@ -23,10 +23,10 @@ func (c *Client) PersistentInstance(ctx context.Context, id wire.FrameDBID) (wir
 }
 
 // CreateStorage creates a persistent instance and waits up to wait (0 to 10 minutes) for
-// it to be ready. If that takes longer, it returns the instance in PhaseCreating without
-// an error, and creation continues. Status.Engine names the database engine in use.
+// it to be ready. With 0, it returns the instance in PhaseCreating. Status.Engine names
+// the database engine in use.
 //
-// Errors: ErrAlreadyExists, ErrNoLiveNode (no live node carries the tag),
+// Errors: ErrTimeout (the creation continues), ErrAlreadyExists, ErrNoLiveNode (no live node carries the tag),
 // ErrInvalidArgument with the field named, ErrOutcomeUnknown.
 func (c *Client) CreateStorage(ctx context.Context, spec wire.CreateStorage, wait time.Duration) (wire.PersistentInstance, error) {
 	return doJSON[wire.PersistentInstance](ctx, c, newRequest(http.MethodPost, storagePath).json(spec).waiting(wait))
@@ -35,7 +35,7 @@ func (c *Client) CreateStorage(ctx context.Context, spec wire.CreateStorage, wai
 // UpdateStorage applies the fields that are set in update and waits like
 // [Client.CreateStorage]. An update that changes nothing succeeds.
 //
-// Errors: ErrNotFound, ErrConflict (the instance is being removed, or a managed server
+// Errors: ErrTimeout, ErrNotFound, ErrConflict (the instance is being removed, or a managed server
 // would become external), ErrInvalidArgument, ErrOutcomeUnknown.
 func (c *Client) UpdateStorage(ctx context.Context, id wire.FrameDBID, update wire.UpdateStorage, wait time.Duration) (wire.PersistentInstance, error) {
 	return doJSON[wire.PersistentInstance](ctx, c, newRequest(http.MethodPatch, storagePath).at(id).json(update).waiting(wait))
@@ -44,7 +44,7 @@ func (c *Client) UpdateStorage(ctx context.Context, id wire.FrameDBID, update wi
 // MoveStorage replaces one member of an instance with three copies. It waits up to wait until all three
 // are complete again; after that, the move continues in the background.
 //
-// Errors: ErrNotFound, ErrInvalidArgument, ErrConflict (no node can take the member, or fewer than two
+// Errors: ErrTimeout, ErrNotFound, ErrInvalidArgument, ErrConflict (no node can take the member, or fewer than two
 // other copies are complete), ErrOutcomeUnknown.
 func (c *Client) MoveStorage(ctx context.Context, id wire.FrameDBID, move wire.MoveStorage, wait time.Duration) (wire.PersistentInstance, error) {
 	return doJSON[wire.PersistentInstance](ctx, c, newRequest(http.MethodPost, storagePath).at(id).sub("move").json(move).waiting(wait))
@@ -54,7 +54,7 @@ func (c *Client) MoveStorage(ctx context.Context, id wire.FrameDBID, move wire.M
 // waits up to wait; after that, removal continues in the background. Data on an external
 // server is not deleted, unless the instance is a bucket.
 //
-// Errors: ErrNotFound, ErrConflict (it is the target of an ingestion), ErrOutcomeUnknown.
+// Errors: ErrTimeout, ErrNotFound, ErrConflict (it is the target of an ingestion), ErrOutcomeUnknown.
 func (c *Client) RemoveStorage(ctx context.Context, id wire.FrameDBID, wait time.Duration) (wire.PersistentInstance, error) {
 	return doJSON[wire.PersistentInstance](ctx, c, newRequest(http.MethodDelete, storagePath).at(id).waiting(wait))
 }

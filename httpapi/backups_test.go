@@ -356,3 +356,25 @@ func TestBackupsOfASetAreThoseOfItsMembers(t *testing.T) {
 		}
 	}
 }
+
+func TestBackupsOfAFormerInstanceAreForeign(t *testing.T) {
+	tiertest.Slow(t)
+	t.Parallel()
+	a := newBackupFixture(t)
+	a.put("disk", "k", "data")
+	result200[wire.BackupReport](t, a.post(backupsOfDisk, `{"target":"s3","name":"first"}`))
+
+	wantForeign := func(want bool) {
+		t.Helper()
+		got := decoded[[]wire.Backup](t, a.get(backupsOfDisk+"?target=s3").want(t, 200))
+		if len(got) != 1 || got[0].Identity == "" || got[0].Foreign != want {
+			t.Errorf("got %+v, want one backup with an identity, foreign: %v", got, want)
+		}
+	}
+	wantForeign(false)
+
+	a.store.must(t, state.RemoveStorage{ID: "disk"})
+	a.store.Propose(t.Context(), "", state.PurgeStorage{ID: "disk"})
+	a.store.must(t, state.CreateStorage{ID: "disk", Spec: wire.StorageSpec{NodeTag: "node-1"}})
+	wantForeign(true)
+}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/raftstore/state"
 )
 
 // notedStorage is the answer to a change of a persistent instance.
@@ -14,21 +15,21 @@ type notedStorage struct {
 	Notes []string `json:"notes"`
 }
 
-func TestStorageSaysThatTheProcessDriverKeepsOneCopy(t *testing.T) {
-	for driver, hasOneCopy := range map[string]bool{"process": true, "kubernetes": false} {
-		a := newAPI(t, func(cfg *httpapi.Config) { cfg.Driver = driver }).populate()
-		expect := func(r answer, want bool) {
-			t.Helper()
-			if got := strings.Contains(r.body, "one copy") && strings.Contains(r.body, "--copies 3"); got != want {
-				t.Errorf("%s: got %s; want the note to be %v", driver, r.body, want)
-			}
-		}
+func TestSeveralTiKVAreRefusedWhereTheyKeepOneCopy(t *testing.T) {
+	a := newAPI(t, func(cfg *httpapi.Config) { cfg.Driver = "process" })
+	a.post("/v1/storage", `{"framedb_id":"drafts","node_tag":"node-1"}`).want(t, 201)
 
-		expect(a.post("/v1/storage", `{"framedb_id":"invoices","node_tag":"node-1","replicas":{"tikv":2}}`).want(t, 201), hasOneCopy)
-		expect(a.do("PATCH", "/v1/storage/invoices", `{"replicas":{"tikv":3}}`).want(t, 200), hasOneCopy)
-		expect(a.post("/v1/storage", `{"framedb_id":"drafts","node_tag":"node-1"}`).want(t, 201), false)
-		if hasOneCopy {
-			expect(a.do("PATCH", "/v1/storage/invoices", `{"replicas":{"tikv":1}}`).want(t, 200), false)
-		}
+	before := a.store.tables(t)
+	a.post("/v1/storage", `{"framedb_id":"new","node_tag":"node-1","replicas":{"tikv":3}}`).refused(t, wire.CodeInvalidArgument, "replicas.tikv")
+	a.do("PATCH", "/v1/storage/drafts", `{"replicas":{"tikv":3}}`).refused(t, wire.CodeInvalidArgument, "replicas.tikv")
+	if a.store.tables(t) != before {
+		t.Error("got a changed store, want none after a refusal")
 	}
+
+	// An instance of an earlier version can still be changed.
+	a.store.must(t, state.CreateStorage{ID: "former", Spec: wire.StorageSpec{NodeTag: "node-1", Replicas: wire.StorageReplicas{TiKV: 3}}})
+	if got := a.do("PATCH", "/v1/storage/former", `{"storage_size":"20Gi"}`).want(t, 200).body; !strings.Contains(got, "--copies 3") {
+		t.Errorf("got %s, want a note of its one copy", got)
+	}
+	a.do("PATCH", "/v1/storage/former", `{"replicas":{"tikv":1}}`).want(t, 200)
 }

@@ -109,10 +109,10 @@ func endpoints() []endpoint {
 		{method: "GET", route: "/v1/instances/:framedb_id", path: "/v1/instances/alpha-redis-node-1", status: 200},
 
 		{method: "GET", route: "/v1/storage", path: "/v1/storage", status: 200},
-		post("/v1/storage", `{"framedb_id":"new","node_tag":"node-1","storage_size":"20Gi","replicas":{"pd":1,"tikv":3,"tidb":2},"parameters":{"pd":{},"tikv":{"a":1},"tidb":{}},
+		post("/v1/storage", `{"framedb_id":"new","node_tag":"node-1","storage_size":"20Gi","replicas":{"pd":3,"tikv":1,"tidb":2},"parameters":{"pd":{},"tikv":{"a":1},"tidb":{}},
 			"external":{"address":"db.example:4000","user":"u","database":"d","tls":true},"exclusive":true,"backup":{"schedule":"@daily","target":"s3","keep":7},"password":"x"}`, 201, "framedb_id", "node_tag"),
 		{method: "GET", route: "/v1/storage/:framedb_id", path: "/v1/storage/disk-1", status: 200},
-		{"PATCH", "/v1/storage/:framedb_id", "/v1/storage/disk-1", `{"storage_size":"20Gi","replicas":{"tikv":3},"parameters":{"tikv":{"a":1}},"exclusive":true,
+		{"PATCH", "/v1/storage/:framedb_id", "/v1/storage/disk-1", `{"storage_size":"20Gi","replicas":{"tikv":1},"parameters":{"tikv":{"a":1}},"exclusive":true,
 			"backup":{"schedule":"@daily","target":"s3"},"password":"x"}`, nil, 200},
 		{"POST", "/v1/storage/:framedb_id/move", "/v1/storage/disk-1/move", `{"from":"n1","to":"n2","force":true}`, nil, 409},
 		{method: "DELETE", route: "/v1/storage/:framedb_id", path: "/v1/storage/disk-1", status: 200},

@@ -95,6 +95,11 @@ func (l Locator) storage(v *state.View, p *wire.PersistentInstance) (pool.Place,
 	return place, nil
 }
 
+// BackupIdentity returns the identity that the backups of an instance record.
+func BackupIdentity(v *state.View, deployment string, id wire.FrameDBID) string {
+	return control.BackupIdentity(v, deployment, id)
+}
+
 func removingError(id wire.FrameDBID) error {
 	e := wire.Errorf(wire.CodeConflict, "instance %q is being removed", id)
 	e.Field = "framedb_id"

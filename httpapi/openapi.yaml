@@ -56,7 +56,7 @@ paths:
       operationId: seedCreateCluster
       tags: [first]
       summary: Create a cluster and wait until it is ready
-      description: If the wait times out, the response is a success with the state `creating`, and creation continues.
+      description: If the wait times out, the response is 504, and creation continues.
       parameters: [{$ref: '#/components/parameters/wait'}, {$ref: '#/components/parameters/key'}]
       requestBody:
         required: true
@@ -1727,6 +1727,7 @@ paths:
       - &recordingFrom {name: from, in: query, required: true, description: 'RFC 3339, an age such as -5m, or a time of day in UTC', schema: {type: string}}
       - &recordingTo {name: to, in: query, description: 'the end, in the same forms; default none', schema: {type: string}}
       - &recordingWait {name: wait, in: query, description: 'wait until `to` is recorded, for at most a minute after it; it may be ten minutes ahead', schema: {type: boolean}}
+      - &recordingPartial {name: partial, in: query, description: 'send what there is, also if a silent instance may hold a part of the period; otherwise that gets 503', schema: {type: boolean}}
       - &recordingUpright {name: upright, in: query, description: "turn a camera's video by the `rotate` that it was recorded with", schema: {type: boolean}}
       responses:
         '200':
@@ -1750,6 +1751,7 @@ paths:
       - *recordingFrom
       - *recordingTo
       - *recordingWait
+      - *recordingPartial
       - *recordingUpright
       - {name: fps, in: query, description: at most so many frames a second; default all, schema: {type: number}}
       - {name: size, in: query, description: 'such as 640x360; default as recorded', schema: {type: string}}
@@ -1788,6 +1790,7 @@ paths:
       - &resultsFrom {name: from, in: query, description: 'RFC 3339, an age such as -5m, or a time of day in UTC', schema: {type: string}}
       - *recordingTo
       - *recordingWait
+      - *recordingPartial
       - {name: label, in: query, description: only the results whose meta or one of whose boxes has this label, schema: {type: string}}
       - {name: live, in: query, description: "only the stage's own results, without those of the job of its name", schema: {type: boolean}}
       responses:
@@ -4935,8 +4938,8 @@ components:
       properties: &backupFields
         name: {$ref: '#/components/schemas/BackupName'}
         framedb_id: {$ref: '#/components/schemas/FrameDBID'}
-        identity: {type: string, description: 'that of the bucket, if the backup records one'}
-        foreign: {type: boolean, description: 'the present bucket of this name has another identity, so its schedule never deletes this backup'}
+        identity: {type: string, description: 'that of the persistent instance, if the backup records one'}
+        foreign: {type: boolean, description: 'the present instance of this name has another identity, so its schedule never deletes this backup'}
         instant: {type: string, format: date-time, description: the scheduled time of the backup}
         prefixes: {type: array, items: {type: string}}
         keys: {type: array, items: {type: string}}

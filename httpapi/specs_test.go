@@ -43,17 +43,17 @@ func TestKubernetesSettingsRequireDriverSupport(t *testing.T) {
 func TestStoragePodsRequireDriverSupport(t *testing.T) {
 	a := newAPI(t, func(c *httpapiConfig) {
 		c.CheckStorage = func(old, spec *wire.StorageSpec) error {
-			if old != nil && spec.Replicas.TiKV < old.Replicas.TiKV {
-				return wire.InField("replicas.tikv", wire.Errorf(wire.CodeInvalidArgument, "too few"))
+			if old != nil && spec.Replicas.PD < old.Replicas.PD {
+				return wire.InField("replicas.pd", wire.Errorf(wire.CodeInvalidArgument, "too few"))
 			}
 			return nil
 		}
 	})
 	const pods = `"kubernetes":{"resources":{"tikv":{"cpu":4}}}}`
 	patch := func(body string) answer { return a.do("PATCH", "/v1/storage/disk?wait=0s", body) }
-	a.do("POST", "/v1/storage?wait=0s", `{"framedb_id":"disk","node_tag":"node-1","replicas":{"tikv":3}}`)
+	a.do("POST", "/v1/storage?wait=0s", `{"framedb_id":"disk","node_tag":"node-1","replicas":{"pd":3}}`)
 	before := a.store.tables(t)
-	patch(`{"replicas":{"tikv":2}}`).refused(t, wire.CodeInvalidArgument, "replicas.tikv")
+	patch(`{"replicas":{"pd":2}}`).refused(t, wire.CodeInvalidArgument, "replicas.pd")
 	if a.store.tables(t) != before || strings.Contains(before, "kubernetes") {
 		t.Errorf("the store has changed, or holds the field: %s", a.store.tables(t))
 	}

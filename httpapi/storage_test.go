@@ -13,12 +13,12 @@ import (
 
 func TestV1RoutesManageStorage(t *testing.T) {
 	a := newAPI(t)
-	p := decoded[notedStorage](t, a.post("/v1/storage", `{"framedb_id":"disk","node_tag":"node-1","replicas":{"tikv":3},"parameters":{"tikv":{"a": 1}}}`).want(t, 201))
-	if p.Status.Phase != wire.PhaseReady || p.Status.Engine != wire.EngineMariaDB || p.StorageSize != "10Gi" || p.Replicas != (wire.StorageReplicas{PD: 1, TiKV: 3, TiDB: 1}) || p.Generation != 1 {
+	p := decoded[notedStorage](t, a.post("/v1/storage", `{"framedb_id":"disk","node_tag":"node-1","replicas":{"pd":3},"parameters":{"tikv":{"a": 1}}}`).want(t, 201))
+	if p.Status.Phase != wire.PhaseReady || p.Status.Engine != wire.EngineMariaDB || p.StorageSize != "10Gi" || p.Replicas != (wire.StorageReplicas{PD: 3, TiKV: 1, TiDB: 1}) || p.Generation != 1 {
 		t.Errorf("created %+v", p)
 	}
 	p = decoded[notedStorage](t, a.do("PATCH", "/v1/storage/disk", `{"replicas":{"tidb":2},"storage_size":"20Gi"}`).want(t, 200))
-	if p.Replicas != (wire.StorageReplicas{PD: 1, TiKV: 3, TiDB: 2}) || p.StorageSize != "20Gi" || p.Status.ObservedGeneration != 2 || string(p.Parameters.TiKV) != `{"a":1}` {
+	if p.Replicas != (wire.StorageReplicas{PD: 3, TiKV: 1, TiDB: 2}) || p.StorageSize != "20Gi" || p.Status.ObservedGeneration != 2 || string(p.Parameters.TiKV) != `{"a":1}` {
 		t.Errorf("updated %+v", p)
 	}
 	if p = decoded[notedStorage](t, a.do("PATCH", "/v1/storage/disk", `{"storage_size":"20Gi"}`).want(t, 200)); p.Generation != 2 {
@@ -44,8 +44,8 @@ func TestStorageCreationContinuesAfterWaitTimeout(t *testing.T) {
 	a := newAPI(t)
 	a.store.applied = nil
 	const body = `{"framedb_id":"slow","node_tag":"node-1"}`
-	p := decoded[wire.PersistentInstance](t, a.post("/v1/storage?wait=10ms", body).want(t, 201))
-	if p.Status.Phase != wire.PhaseCreating {
+	a.post("/v1/storage?wait=10ms", body).refused(t, wire.CodeTimeout, "")
+	if p := decoded[wire.PersistentInstance](t, a.get("/v1/storage/slow").want(t, 200)); p.Status.Phase != wire.PhaseCreating {
 		t.Errorf("phase %q", p.Status.Phase)
 	}
 	a.store.reportStorage("slow") // ready, as it was before the change

@@ -19,7 +19,7 @@ export class Playback {
 	async load(source, covers, signal) {
 		const [from, to] = [Date.parse(covers.from), Date.parse(covers.to)];
 		const skipsGap = covers.gaps.some((gap) => Date.parse(gap.from) > from && Date.parse(gap.to) < to);
-		const text = source && await orMissing(get(`v1/recordings/${path(source)}/results?${periodQuery(from, to)}`, { as: 'text', signal }));
+		const text = source && await orMissing(get(`v1/recordings/${path(source)}/results?${periodQuery(from, to)}&partial=true`, { as: 'text', signal }));
 
 		const results = (typeof text === 'string' ? text : '').split('\n').filter(Boolean).map((line) => JSON.parse(line));
 		this.#results = results.map(({ time, meta }) => ({ at: Date.parse(time), meta }));

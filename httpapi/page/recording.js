@@ -99,7 +99,7 @@ export function recording(id, signal, onChange) {
 			about.replaceChildren(h('p', `This period has ${bytes(found.bytes)}, and the page plays up to ${bytes(maxBytes)}. Choose a shorter one, or get it in a shell.`), equivalent);
 			return;
 		}
-		const { body: clip, headers } = await send(`${route}?${query}&upright=true`, { as: 'blob', signal: requestSignal }).catch(explainCut);
+		const { body: clip, headers } = await send(`${route}?${query}&upright=true&partial=true`, { as: 'blob', signal: requestSignal }).catch(explainCut);
 		const covers = JSON.parse(headers.get('X-Framedb-Covers'));
 		await playback.load(line.stage(), covers, requestSignal);
 		URL.revokeObjectURL(video.src);

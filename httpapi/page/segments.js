@@ -18,7 +18,7 @@ export const withPositions = (lines, from) => lines.map((line) => (from && line.
 
 function url(camera, route, from, to, more) {
 	const period = { from: new Date(from).toISOString(), to: new Date(Math.max(to, from + 1)).toISOString() };
-	return `v1/recordings/${path(camera)}${route}?${new URLSearchParams({ ...period, upright: true, ...more })}`;
+	return `v1/recordings/${path(camera)}${route}?${new URLSearchParams({ ...period, upright: true, partial: true, ...more })}`;
 }
 
 // videoOf returns a segment as the `blob` of an MP4, and the time of its first frame.

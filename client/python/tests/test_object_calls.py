@@ -216,6 +216,7 @@ def test_create_bucket_sends_the_options_of_its_command(
     for options, field in (
         ({"node": "nowhere"}, "node"),
         ({"engine": "other"}, "engine"),
+        ({"size": "500"}, "size"),
         ({"identity": "!"}, "identity"),
         ({"backup": "@daily", "backup_target": "nowhere"}, "backup.target"),
         ({"backup": "never", "backup_target": "nowhere"}, "backup.schedule"),

@@ -219,7 +219,7 @@ func (s *Service) CreateStorage(c *gin.Context, in *newStorage) (web.Reply, erro
 	if err != nil {
 		return web.Reply{}, web.Respell(err, spelling)
 	}
-	return s.changedStorage(c, &row)
+	return web.OK(s.storageInfoOf(&row))
 }
 
 func (s *Service) UpdateStorage(c *gin.Context, in *storageParts) (web.Reply, error) {
@@ -235,17 +235,7 @@ func (s *Service) UpdateStorage(c *gin.Context, in *storageParts) (web.Reply, er
 	if err != nil {
 		return web.Reply{}, web.Respell(err, spelling)
 	}
-	return s.changedStorage(c, &row)
-}
-
-// changedStorage answers a request whose wait has ended.
-func (s *Service) changedStorage(c *gin.Context, row *wire.PersistentInstance) (web.Reply, error) {
-	if row.Status.Phase != wire.PhaseReady || row.Status.ObservedGeneration < row.Generation {
-		if err := control.Unfinished(c, "storage", string(row.ID), row.Status.Phase, row.Status.Reason); err != nil {
-			return web.Reply{}, err
-		}
-	}
-	return web.OK(s.storageInfoOf(row))
+	return web.OK(s.storageInfoOf(&row))
 }
 
 // removedStorage is the answer of DELETE /framedb/persistent-instances/{framedb_id}.

@@ -36,7 +36,7 @@ func (s *Service) AdoptBucket(c *gin.Context, name wire.FrameDBID, in wire.Adopt
 		return result, bucketError(err)
 	}
 
-	row, err := s.awaitStorage(p, result.Bucket.PersistentInstance)
+	row, err := s.awaitStorage(c, p, result.Bucket.PersistentInstance)
 	if err == nil && in.Rebuild && row.Status.Phase == wire.PhaseReady {
 		return adopt(c, name, wire.AdoptBucket{Node: in.Node, Identity: row.Bodies.Identity}) // it only reads the report
 	}

@@ -98,7 +98,7 @@ func (s *Service) UpdateBuckets(c *gin.Context, name wire.FrameDBID, in wire.Upd
 			return nil, bucketError(err)
 		}
 	}
-	return s.awaitBuckets(p, rows)
+	return s.awaitBuckets(c, p, rows)
 }
 
 func (s *Service) planBucketUpdate(
@@ -156,12 +156,18 @@ func (s *Service) RemoveBuckets(c *gin.Context, name wire.FrameDBID) ([]wire.Buc
 		removed = append(removed, BucketOf(&row))
 	}
 
-	return removed, s.await(p, func(v *state.View) bool {
-		return !slices.ContainsFunc(removed, func(b wire.Bucket) bool {
+	left := 0
+	err = s.await(p, func(v *state.View) bool {
+		left = slices.IndexFunc(removed, func(b wire.Bucket) bool {
 			now, found := v.Persistent(b.ID)
 			return found && now.CreateIndex == b.CreateIndex
 		})
+		return left < 0
 	})
+	if err == nil && left >= 0 {
+		err = Unremoved(c, "bucket", string(removed[left].ID))
+	}
+	return removed, err
 }
 
 // planBucketRemoval checks all members before the first is removed.
@@ -207,16 +213,13 @@ func checkSetUnused(v *state.View, set wire.FrameDBID, members []*wire.Persisten
 	return nil
 }
 
-func (s *Service) awaitBuckets(p waitContext, rows []wire.PersistentInstance) ([]wire.Bucket, error) {
-	buckets := make([]wire.Bucket, len(rows))
+// awaitBuckets returns the newest state of each bucket, and the first error.
+func (s *Service) awaitBuckets(c *gin.Context, p waitContext, rows []wire.PersistentInstance) (buckets []wire.Bucket, failure error) {
 	for i := range rows {
-		row, err := s.awaitStorage(p, rows[i])
-		if err != nil {
-			return nil, err
-		}
-		buckets[i] = BucketOf(&row)
+		row, err := s.awaitStorage(c, p, rows[i])
+		buckets, failure = append(buckets, BucketOf(&row)), cmp.Or(failure, err)
 	}
-	return buckets, nil
+	return buckets, failure
 }
 
 // sizeOrNone returns "" for the words that mean no limit.

@@ -57,7 +57,7 @@ func (s *Service) CreateBuckets(c *gin.Context, in wire.CreateBucket) (result wi
 
 	rows = append(rows, created...)
 	slices.SortFunc(rows, func(a, b wire.PersistentInstance) int { return cmp.Compare(a.ID, b.ID) })
-	result.Buckets, err = s.awaitBuckets(p, rows)
+	result.Buckets, err = s.awaitBuckets(c, p, rows)
 	return result, err
 }
 
@@ -95,7 +95,7 @@ func (s *Service) planBucket(ctx context.Context, in wire.CreateStorage) (state.
 }
 
 func checkNewBucket(in *wire.CreateBucket) error {
-	if err := web.Check("name", in.Name); err != nil {
+	if err := web.FirstError(web.Check("name", in.Name), checkUnit("size", &in.Size)); err != nil {
 		return err
 	}
 	if in.NodeTag != "" {

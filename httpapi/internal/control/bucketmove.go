@@ -36,14 +36,7 @@ func (s *Service) moveBucket(c *gin.Context, p waitContext, old *wire.Persistent
 		return row, err
 	}
 
-	err = s.await(p, func(v *state.View) bool {
-		now, found := v.Persistent(old.ID)
-		if found {
-			row = *now
-		}
-		return !found || row.Status.Phase == wire.PhaseRemoving || (row.Move == nil && row.Status.Phase == wire.PhaseReady)
-	})
-	return row, err
+	return s.awaitRow(c, p, *old, func(now *wire.PersistentInstance) bool { return now.Move == nil && now.Status.Phase == wire.PhaseReady })
 }
 
 func (s *Service) checkBucketMove(c *gin.Context, old *wire.PersistentInstance, in wire.MoveStorage) error {

@@ -123,18 +123,13 @@ func (s *Service) MoveStorage(c *gin.Context, id wire.FrameDBID, in wire.MoveSto
 		return wire.PersistentInstance{}, err
 	}
 
-	var row wire.PersistentInstance
-	err = s.await(p, func(v *state.View) bool {
-		now, found := v.Persistent(id)
-		if !found {
-			return true
-		}
-
-		row = *now
-		isMoving := slices.ContainsFunc(row.Members, func(m wire.StorageMember) bool { return m.MoveTo != "" || !m.Complete })
-		return !isMoving || row.Status.Phase == wire.PhaseRemoving
+	row, err := PersistentIn(s.cfg.Store.View(), id)
+	if err != nil {
+		return wire.PersistentInstance{}, err
+	}
+	return s.awaitRow(c, p, *row, func(now *wire.PersistentInstance) bool {
+		return !slices.ContainsFunc(now.Members, func(m wire.StorageMember) bool { return m.MoveTo != "" || !m.Complete })
 	})
-	return row, err
 }
 
 func (s *Service) planMove(id wire.FrameDBID, in wire.MoveStorage) (cmd state.SetCopies, err error) {

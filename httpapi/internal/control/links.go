@@ -33,12 +33,13 @@ func (s *Service) CreateLink(c *gin.Context, name wire.FrameDBID, spec wire.Link
 		return result, err
 	}
 
+	var unready error // the link is made all the same, like any change whose wait runs out
 	if len(members) == 0 {
 		created, err := s.CreateBuckets(c, wire.CreateBucket{Name: name, Node: cmd.Spec.Node})
-		if err != nil {
+		if err != nil && (wire.CodeOf(err) != wire.CodeTimeout || len(created.Buckets) == 0) {
 			return result, err
 		}
-		result.NewBucket = &created.Buckets[0]
+		result.NewBucket, unready = &created.Buckets[0], err
 	}
 
 	rows, index, err := Propose[[]wire.PersistentInstance](s, c, cmd)
@@ -55,7 +56,7 @@ func (s *Service) CreateLink(c *gin.Context, name wire.FrameDBID, spec wire.Link
 	if former := sharedLinkOf(members, cmd.Spec.Folder); former != nil && result.Links[0].ModifyIndex > former.ModifyIndex {
 		err = s.overruleTakeover(c.Request.Context(), name, former, cmd, index)
 	}
-	return result, err
+	return result, cmp.Or(err, unready)
 }
 
 func errNoOrigins() error {

@@ -8,19 +8,29 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/storage/backup"
 	"github.com/framedb/framedb/internal/text/units"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// CreateStorage creates a persistent instance. It waits until the instance is ready or
-// ?wait= has passed; creation then continues in the background.
+// CreateStorage creates a persistent instance. It waits until the instance is ready. After
+// ?wait= it fails, and the creation continues in the background.
 func (s *Service) CreateStorage(c *gin.Context, in wire.CreateStorage) (wire.PersistentInstance, error) {
 	p, cancel, err := s.WaitContextOf(c)
 	if err != nil {
 		return wire.PersistentInstance{}, err
 	}
 	defer cancel()
+
+	if err := checkUnit("storage_size", &in.StorageSize); err != nil {
+		return wire.PersistentInstance{}, err
+	}
+	if in.Bodies != nil {
+		if err := checkUnit("bodies.size", &in.Bodies.Size); err != nil {
+			return wire.PersistentInstance{}, err
+		}
+	}
 
 	requested, cmd, err := s.planStorage(c.Request.Context(), in)
 	if err != nil {
@@ -87,6 +97,15 @@ func (s *Service) planStorageUpdate(ctx context.Context, id wire.FrameDBID, in w
 	if err := s.checkPlan(in.Backup); err != nil {
 		return cmd, err
 	}
+	if err := checkUnit("storage_size", in.StorageSize); err != nil {
+		return cmd, err
+	}
+	if in.Bodies != nil {
+		if err := checkUnit("bodies.size", in.Bodies.Size); err != nil {
+			return cmd, err
+		}
+	}
+
 	respellBucketSize(&in)
 	if in.StorageSize != nil {
 		in.StorageSize = new(units.Quantity(*in.StorageSize))
@@ -124,7 +143,7 @@ func (s *Service) changeStorage(c *gin.Context, p waitContext, requested, cmd st
 	if err != nil {
 		return row, err
 	}
-	return s.awaitStorage(p, row)
+	return s.awaitStorage(c, p, row)
 }
 
 // proposeStorage is the first half of changeStorage.
@@ -132,19 +151,62 @@ func (s *Service) proposeStorage(c *gin.Context, requested, cmd state.Command) (
 	return ProposeRowAs[wire.PersistentInstance](s, c, requested, cmd)
 }
 
-// awaitStorage is the second half of changeStorage. It returns the newest state of row.
-func (s *Service) awaitStorage(p waitContext, row wire.PersistentInstance) (wire.PersistentInstance, error) {
-	generation, created := row.Generation, row.CreateIndex
+// awaitStorage is the second half of changeStorage. It returns the newest state of row, also with an error.
+func (s *Service) awaitStorage(c *gin.Context, p waitContext, row wire.PersistentInstance) (wire.PersistentInstance, error) {
+	generation := row.Generation
+	return s.awaitRow(c, p, row, func(now *wire.PersistentInstance) bool {
+		return now.Status.Phase == wire.PhaseReady && now.Status.ObservedGeneration >= generation
+	})
+}
+
+// awaitRow waits until an instance satisfies isDone, and returns its newest state.
+//
+// Errors: ErrConflict (it was removed meanwhile), that of Unfinished.
+func (s *Service) awaitRow(
+	c *gin.Context, p waitContext, row wire.PersistentInstance, isDone func(*wire.PersistentInstance) bool,
+) (wire.PersistentInstance, error) {
+	isRemoved := false
 	err := s.await(p, func(v *state.View) bool {
 		now, found := v.Persistent(row.ID)
-		if !found || now.CreateIndex != created {
-			return true
+		if v.Index() < row.ModifyIndex { // this agent has yet to apply the change
+			return false
 		}
-		row = *now
-		reached := row.Status.Phase == wire.PhaseReady && row.Status.ObservedGeneration >= generation
-		return reached || row.Status.Phase == wire.PhaseRemoving
+
+		isGone := !found || !isSameInstance(now, &row)
+		if !isGone {
+			row = *now
+		}
+		isRemoved = isGone || row.Status.Phase == wire.PhaseRemoving
+		return isRemoved || isDone(&row)
 	})
-	return row, err
+
+	switch {
+	case err != nil, !waits(c):
+		return row, err
+	case isRemoved:
+		return row, wire.Errorf(wire.CodeConflict, "%s was removed before it was ready", findings.NameOf(&row))
+	case isDone(&row):
+		return row, nil
+	case row.Status.Phase == wire.PhaseReady:
+		return row, timedOut(c, NounOf(&row), string(row.ID), "has not finished the change yet")
+	}
+	return row, Unfinished(c, NounOf(&row), string(row.ID), row.Status.Phase, row.Status.Reason)
+}
+
+// isSameInstance tells an instance from a later one of its name. A bucket that moves gets another CreateIndex.
+func isSameInstance(a, b *wire.PersistentInstance) bool {
+	if a.Bodies != nil && b.Bodies != nil {
+		return a.Bodies.Identity == b.Bodies.Identity
+	}
+	return a.CreateIndex == b.CreateIndex
+}
+
+// NounOf returns the noun of the command line for an instance.
+func NounOf(p *wire.PersistentInstance) string {
+	if p.Bodies != nil {
+		return "bucket"
+	}
+	return "storage"
 }
 
 // RemoveStorage removes a persistent instance with its data, and waits until it is gone or
@@ -201,8 +263,23 @@ func PersistentIn(v *state.View, id wire.FrameDBID) (*wire.PersistentInstance, e
 	return row, nil
 }
 
+// checkUnit refuses a size whose unit was probably forgotten. size may be nil. Stored sizes have no unit
+// for bytes, so it suits only what a caller has sent.
+func checkUnit(field string, size *string) error {
+	if size == nil || units.MissingUnit(*size) == "" {
+		return nil
+	}
+	return wire.InField(field, wire.Errorf(wire.CodeInvalidArgument, "%s", units.MissingUnit(*size)))
+}
+
 // checkDeployable refuses a spec that the driver cannot deploy. old is nil for a new instance.
 func (s *Service) checkDeployable(old, spec *wire.StorageSpec) error {
+	isGrowing := spec.Replicas.TiKV > 1 && (old == nil || spec.Replicas.TiKV > old.Replicas.TiKV)
+	if isGrowing && !s.onKubernetes() && spec.External == nil {
+		return wire.InField("replicas.tikv", wire.Errorf(wire.CodeInvalidArgument,
+			"outside Kubernetes there is no TiKV, so this would keep one copy: leave it out. %s", findings.ThreeCopies))
+	}
+
 	if s.cfg.CheckStorage == nil {
 		return nil
 	}

@@ -56,15 +56,29 @@ func (s *Service) WaitContextOf(c *gin.Context) (waitContext, context.CancelFunc
 // Unfinished returns the ErrTimeout of a request whose change has not taken effect within ?wait=, or nil
 // for wait=0. kind is the noun of the command line.
 func Unfinished(c *gin.Context, kind, name string, phase wire.Phase, reason string) error {
-	if wait, err := web.ParseWait(c.Request.URL.Query(), web.DefaultWait); err != nil || wait == 0 {
-		return err
-	}
-
 	progress := string(phase)
 	if reason != "" {
 		progress += ": " + reason
 	}
-	return wire.Errorf(wire.CodeTimeout, "%s %q is not ready yet (%s); the work continues: see framedb %[1]s info %[2]s", kind, name, progress)
+	return timedOut(c, kind, name, "is not ready yet ("+progress+")")
+}
+
+// Unremoved is like Unfinished, for a removal.
+func Unremoved(c *gin.Context, kind, name string) error {
+	return timedOut(c, kind, name, "is still being removed")
+}
+
+func timedOut(c *gin.Context, kind, name, state string) error {
+	if !waits(c) {
+		return nil
+	}
+	return wire.Errorf(wire.CodeTimeout, "%s %q %s; the work continues: see framedb %[1]s info %[2]s", kind, name, state)
+}
+
+// waits is false for ?wait=0. WaitContextOf has checked the parameter.
+func waits(c *gin.Context) bool {
+	wait, _ := web.ParseWait(c.Request.URL.Query(), web.DefaultWait)
+	return wait > 0
 }
 
 // waitContext is the context of a blocking request. It ends on timeout, on shutdown, or when the

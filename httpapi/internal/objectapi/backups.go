@@ -116,11 +116,10 @@ func (s *Service) ListBackups(c *gin.Context) (web.Reply, error) {
 			return web.Reply{}, backupError(err)
 		}
 
-		view := s.cfg.View()
-		_, exists := view.Persistent(id)
+		identity := s.cfg.Control.BackupIdentity(id)
 		for i := range all {
 			row := backupRow(&all[i])
-			row.Foreign = exists && row.Damaged == "" && row.Identity != view.BucketIdentity(id)
+			row.Foreign = identity != "" && row.Damaged == "" && row.Identity != identity
 			list = append(list, row)
 		}
 	}
@@ -189,7 +188,7 @@ func (s *Service) CreateBackup(c *gin.Context, in *wire.CreateBackup) (web.Reply
 		return web.Reply{}, err
 	}
 	opts := backup.Options{Name: in.Name, Selection: selectionOf(in.Prefixes, in.Keys), SkipDamaged: in.SkipDamaged}
-	opts.Links, opts.Identity = s.cfg.View().LinkFolders(id), s.cfg.View().BucketIdentity(id)
+	opts.Links, opts.Identity = s.cfg.View().LinkFolders(id), s.cfg.Control.BackupIdentity(id)
 	return streamJob(s, c, in.Name, func(ctx context.Context, progress func(backup.Progress)) (wire.BackupReport, error) {
 		opts.Progress = progress
 		report, err := at.repo.Backup(ctx, at.id, store, opts)

@@ -69,6 +69,12 @@ func (s *Service) Jobs(c *gin.Context) (web.Reply, error) {
 			places.Current = withSorted(places.Current, places.add(view, row.Record.Instance))
 		}
 	}
+
+	// The job of a listed bucket or set waits for it by itself.
+	places.Unreachable = slices.DeleteFunc(places.Unreachable, func(id wire.FrameDBID) bool {
+		p, found := view.Persistent(id)
+		return found && p.Bodies != nil && slices.Contains(places.Buckets, cmp.Or(p.Bodies.Set, id))
+	})
 	return web.Reply{Body: places}, ctx.Err()
 }
 

@@ -65,6 +65,8 @@ type request struct {
 	period wire.Period
 	query  url.Values
 	wait   bool
+	// partial says that the caller checks the coverage itself.
+	partial bool
 	// results says that it asks for results instead of pictures.
 	results bool
 }
@@ -79,8 +81,19 @@ func requestOf(c *gin.Context) (r request, err error) {
 	if r.period, err = recording.ParsePeriod(r.query.Get("from"), r.query.Get("to"), time.Now().UTC()); err != nil {
 		return r, err
 	}
+	if r.partial, err = web.ParseFlag(r.query, "partial"); err != nil {
+		return r, err
+	}
 	r.wait, err = web.ParseFlag(r.query, "wait")
 	return r, err
+}
+
+// checkWhole refuses an answer that may lack the part of a silent instance.
+func (r request) checkWhole(covers *wire.Coverage) error {
+	if r.partial {
+		return nil
+	}
+	return covers.CheckWhole(r.period)
 }
 
 func (s *Service) find(ctx context.Context, r request) (wire.Recording, error) {

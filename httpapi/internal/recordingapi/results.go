@@ -24,6 +24,10 @@ func (s *Service) Results(c *gin.Context) (web.Reply, error) {
 
 	return s.withResults(c, r, func(ctx context.Context, found *recording.Results) (web.Reply, error) {
 		covers := coverageOf(&found.Recording)
+		if err := r.checkWhole(&covers); err != nil {
+			return web.Reply{}, err
+		}
+
 		as := answer{contentType: recording.ContentResults, extension: recording.Extension(wire.RecordedResults)}
 		out := web.NewSender(c.Writer, func() { begin(c, r.source, &covers, as) })
 

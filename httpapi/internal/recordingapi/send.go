@@ -111,6 +111,10 @@ func (s *Service) send(c *gin.Context, r request, as answer) (web.Reply, error) 
 	}
 	defer reserved.Release()
 	covers := coverageOf(&found)
+	if err := r.checkWhole(&covers); err != nil {
+		return web.Reply{}, err
+	}
+
 	covers.Upright = upright
 	out := web.NewSender(c.Writer, func() { begin(c, r.source, &covers, as) })
 	reader := recording.Reader{

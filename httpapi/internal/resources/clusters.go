@@ -70,7 +70,10 @@ func (s *Service) RemoveCluster(c *gin.Context) (web.Reply, error) {
 	if err != nil {
 		return web.Reply{}, err
 	}
-	_, err = s.cfg.Control.AwaitGone(p, name, index)
+	gone, err := s.cfg.Control.AwaitGone(p, name, index)
+	if err == nil && !gone {
+		err = control.Unremoved(c, "cluster", string(name))
+	}
 	return web.Reply{Body: res}, err
 }
 

@@ -69,6 +69,9 @@ func (s *Service) RemoveStorage(c *gin.Context) (web.Reply, error) {
 	if err != nil {
 		return web.Reply{}, err
 	}
-	row, _, err := s.cfg.Control.RemoveStorage(c, id)
+	row, gone, err := s.cfg.Control.RemoveStorage(c, id)
+	if err == nil && !gone {
+		err = control.Unremoved(c, control.NounOf(&row), string(id))
+	}
 	return web.Reply{Body: row}, err
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/samedb"
 	"github.com/framedb/framedb/internal/storage/backup"
+	"github.com/framedb/framedb/internal/text/yamlfile"
 )
 
 func (p *planner) planClusters() {
@@ -195,7 +196,7 @@ func (p *planner) createStorage(e entry, s storage) {
 	hasPassword := p.check(e, inField("password_file", s.passwordErr)) // reported beside any other problem
 	if p.check(e, p.checkNew(e, s.NodeTag), p.checkBackup(s.Backup), kubernetes.CheckStorageSpec(p.live.driver, nil, &s.StorageSpec)) && hasPassword {
 		p.create(e, storageRisks(s.ID, wire.StorageSpec{StorageSize: s.StorageSize, Bodies: s.Bodies}, s.StorageSpec), func(ctx context.Context, c *client.Client) error {
-			return errorOf(c.CreateStorage(ctx, wire.CreateStorage{ID: s.ID, StorageSpec: s.StorageSpec, Password: s.password}, 0))
+			return errorOf(c.CreateStorage(ctx, wire.CreateStorage{ID: s.ID, StorageSpec: withUnits(s.StorageSpec), Password: s.password}, 0))
 		})
 	}
 }
@@ -220,11 +221,11 @@ func (p *planner) updateStorage(e entry, old wire.StorageSpec, s storage) {
 		values[i].Field = inBucket(values[i].Field)
 	}
 	fields := fieldsOf(values)
-	u := wire.UpdateStorage{StorageSize: &s.StorageSize, Replicas: &s.Replicas, External: s.External, Exclusive: &s.Exclusive,
+	u := wire.UpdateStorage{StorageSize: new(yamlfile.WithUnit(s.StorageSize)), Replicas: &s.Replicas, External: s.External, Exclusive: &s.Exclusive,
 		Copies: s.Copies, Kubernetes: &s.Kubernetes,
 		Parameters: &wire.StorageParameters{PD: orEmpty(s.Parameters.PD), TiKV: orEmpty(s.Parameters.TiKV), TiDB: orEmpty(s.Parameters.TiDB)}}
 	if s.Bodies != nil {
-		u.Bodies = &wire.UpdateBodies{Size: &s.Bodies.Size}
+		u.Bodies = &wire.UpdateBodies{Size: new(yamlfile.WithUnit(s.Bodies.Size))}
 	}
 	if slices.Contains(fields, "backup") && p.check(e, p.checkBackup(s.Backup)) {
 		u.Backup = cmp.Or(s.Backup, &wire.BackupPlan{})
@@ -301,4 +302,15 @@ func checkObject(metadata json.RawMessage, limit int) error {
 		return invalid("metadata", "give keys with values")
 	}
 	return nil
+}
+
+// withUnits spells small sizes so that the agent accepts them.
+func withUnits(spec wire.StorageSpec) wire.StorageSpec {
+	spec.StorageSize = yamlfile.WithUnit(spec.StorageSize)
+	if spec.Bodies != nil {
+		bodies := *spec.Bodies
+		bodies.Size = yamlfile.WithUnit(bodies.Size)
+		spec.Bodies = &bodies
+	}
+	return spec
 }

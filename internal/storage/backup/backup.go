@@ -15,7 +15,7 @@ import (
 type Options struct {
 	// Name of the backup.
 	Name Name
-	// Identity is that of a bucket, and empty for another instance. It tells buckets of one name apart.
+	// Identity tells persistent instances of one name apart. It is empty for a cluster.
 	Identity string
 	// Selection chooses the objects. The zero value selects all.
 	Selection Selection

@@ -65,15 +65,11 @@ func TestRemediesOfSizesAndCopies(t *testing.T) {
 	a.FollowOutput("status", 0, "framedb bucket update")
 	a.AwaitStatus(0)
 
-	a.Framedb("storage create rows --tikv 3 --size 1Mi", 0)
-	a.FollowOutput("status", 0, "framedb storage scale")
+	a.Framedb("storage create rows --size 1Mi", 0)
 	a.Framedb("object put rows/large "+agenttest.File(t, strings.Repeat("x", 1000<<10)), 0)
 	a.FollowOutput("status", 0, "framedb storage update")
 
 	a.AwaitStatus(0)
-	if status, _ := a.RunStatus(); strings.Contains(status, "--tikv") {
-		t.Errorf("got\n%s\nwant no notice of copies", status)
-	}
 }
 
 func TestRemediesOfLostDisks(t *testing.T) {

@@ -220,11 +220,11 @@ spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}
 		const id = "left"
 		must(t, "apply", "--server-side", "-f", crds)
 		must(t, "wait", "--for=condition=Established", "crd", "--all", "--timeout=30s")
-		mustAPI(t, "POST", "/v1/storage?wait=1s", `{"framedb_id": "left", "node_tag": "`+tag+`", "replicas": {"pd": 1, "tikv": 1, "tidb": 1}}`)
+		mustAPI(t, "POST", "/v1/storage?wait=0s", `{"framedb_id": "left", "node_tag": "`+tag+`", "replicas": {"pd": 1, "tikv": 1, "tidb": 1}}`)
 		waitForPhase(t, id, "creating", "TiDB Operator has not looked at its PDGroup yet")
 		volume(storageNamespace, "data-left-tikv", "framedb/storage: "+id)
 		volume(storageNamespace, "somebodys", "framedb/storage: another")
-		mustAPI(t, "DELETE", "/v1/storage/"+id+"?wait=1s", "")
+		mustAPI(t, "DELETE", "/v1/storage/"+id+"?wait=0s", "")
 		gone(storageNamespace, "data-left-tikv")
 		must(t, "-n", storageNamespace, "get", "persistentvolumeclaim", "somebodys")
 	})

@@ -172,7 +172,7 @@ func (d *deployment) upgrade(t *testing.T) {
 	rollOut(t, "install", os.Getenv("E2E_RELEASE")+"/deploy/helm/framedb", "--set", "image=localhost/framedb:release,resources.limits.memory=1Gi")
 
 	inPod(t, "node3", "bucket create old --external "+externalDatabase(t)+" --password-file -", []byte(password))
-	mustAPI(t, "POST", "/v1/buckets?wait=1s", `{"name": "on-tidb", "node": "node3", "engine": "tidb"}`)
+	mustAPI(t, "POST", "/v1/buckets?wait=0s", `{"name": "on-tidb", "node": "node3", "engine": "tidb"}`)
 	waitForPhase(t, "on-tidb", "creating", "TiDB Operator has not looked at its PDGroup yet")
 
 	stored := noise(0, 130<<10)

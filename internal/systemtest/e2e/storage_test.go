@@ -234,8 +234,8 @@ func TestPersistentInstanceIsCreatedScaledAndRemoved(t *testing.T) {
 	db := newDatabase(t)
 
 	// Without the operator it says so; with it, it goes on by itself.
-	mustAPI(t, "POST", "/v1/storage?wait=1s", `{"framedb_id": "disk", "node_tag": "node-1", "storage_size": "20Gi", "replicas": {"pd": 1, "tikv": 1, "tidb": 1}, "parameters": {"tikv": {"log": {"level": "warn"}}}}`)
-	t.Cleanup(func() { api("DELETE", "/v1/storage/"+id+"?wait=1s", "") })
+	mustAPI(t, "POST", "/v1/storage?wait=0s", `{"framedb_id": "disk", "node_tag": "node-1", "storage_size": "20Gi", "replicas": {"pd": 1, "tikv": 1, "tidb": 1}, "parameters": {"tikv": {"log": {"level": "warn"}}}}`)
+	t.Cleanup(func() { api("DELETE", "/v1/storage/"+id+"?wait=0s", "") })
 	waitForPhase(t, id, "creating", "install TiDB Operator v2")
 	must(t, "apply", "--server-side", "-f", crds) // the real ones are too large for apply by the client
 	must(t, "wait", "--for=condition=Established", "crd", "--all", "--timeout=30s")
@@ -261,7 +261,7 @@ func TestPersistentInstanceIsCreatedScaledAndRemoved(t *testing.T) {
 		must(t, "apply", "-f", file(t, tikvClaim))
 		t.Cleanup(func() { kubectl("delete", "storageclass", "fixed") })
 		inStorage(t, "wait", "--for=jsonpath={.status.phase}=Bound", "persistentvolumeclaim/data-disk-tikv", "--timeout=60s")
-		mustAPI(t, "PATCH", "/v1/storage/"+id+"?wait=1s", `{"replicas": {"tikv": 3}, "storage_size": "30Gi"}`)
+		mustAPI(t, "PATCH", "/v1/storage/"+id+"?wait=0s", `{"replicas": {"tikv": 3}, "storage_size": "30Gi"}`)
 		waitForPhase(t, id, "degraded", "must support resize; allow that, or set the size back to 20Gi")
 		beginChange(t, "storage", "update", id, "--size", "20Gi")
 		waitForPhase(t, id, "degraded", "TiDB Operator has not looked at its TiKVGroup yet")
@@ -288,7 +288,7 @@ func TestPersistentInstanceIsCreatedScaledAndRemoved(t *testing.T) {
 		}
 	})
 	t.Run("password", func(t *testing.T) {
-		mustAPI(t, "PATCH", "/v1/storage/"+id+"?wait=1s", `{"password": "another-one"}`)
+		mustAPI(t, "PATCH", "/v1/storage/"+id+"?wait=0s", `{"password": "another-one"}`)
 		isReady(t, id)
 		if got := inStorage(t, "get", "secret", id, "-o", `jsonpath={.data.password}`); got != "YW5vdGhlci1vbmU=" {
 			t.Errorf("the Secret has %s", got)
@@ -307,7 +307,7 @@ func TestPersistentInstanceIsCreatedScaledAndRemoved(t *testing.T) {
 		isReady(t, id)
 	})
 	t.Run("remove", func(t *testing.T) {
-		mustAPI(t, "DELETE", "/v1/storage/"+id+"?wait=1s", "")
+		mustAPI(t, "DELETE", "/v1/storage/"+id+"?wait=0s", "")
 		eventually(t, 60*time.Second, "nothing is left", func() error {
 			if all := ofStorage(t, id); len(all) > 0 {
 				return fmt.Errorf("%v", all)
@@ -322,9 +322,9 @@ func TestPersistentInstanceIsCreatedScaledAndRemoved(t *testing.T) {
 		const other = "theirs"
 		inStorage(t, "create", "configmap", other, "--from-literal=k=v")
 		t.Cleanup(func() { kubectl("-n", storageNamespace, "delete", "configmap", other) })
-		mustAPI(t, "POST", "/v1/storage?wait=1s", `{"framedb_id": "theirs", "node_tag": "node-1"}`)
+		mustAPI(t, "POST", "/v1/storage?wait=0s", `{"framedb_id": "theirs", "node_tag": "node-1"}`)
 		waitForPhase(t, other, "creating", "there is a ConfigMap theirs in namespace framedb-storage that FrameDB did not create")
-		mustAPI(t, "DELETE", "/v1/storage/"+other+"?wait=1s", "")
+		mustAPI(t, "DELETE", "/v1/storage/"+other+"?wait=0s", "")
 		eventually(t, time.Minute, "it is forgotten", func() error {
 			if _, err := showStorage(other); err == nil {
 				return errors.New("it is still in the store")

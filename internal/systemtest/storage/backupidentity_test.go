@@ -24,7 +24,7 @@ func TestBackupListMarksTheBackupsOfAFormerBucket(t *testing.T) {
 
 	listed, _ := a.Execute(t.Context(), "backup", "list", "corpus")
 	for line := range strings.Lines(listed) {
-		if strings.HasPrefix(line, "former") != strings.Contains(line, "of another bucket") {
+		if strings.HasPrefix(line, "former") != strings.Contains(line, "of another instance") {
 			t.Errorf("got %q, want a mark only on the backup former", line)
 		}
 	}

@@ -72,32 +72,27 @@ func createCluster(ctx context.Context, s *command.Session, name wire.ClusterNam
 	if s.Cmd.Flags().Changed("across-nodes") {
 		u.AcrossNodes = &o.acrossNodes
 	}
-	if u.AcrossNodes != nil && *u.AcrossNodes && !s.Cmd.Flags().Changed("replicas") {
-		o.replicas = wire.MinAcrossNodes
-	}
-	if s.Cmd.Flags().Changed("replicas") || u.Replicas == nil {
+	if s.Cmd.Flags().Changed("replicas") {
 		u.Replicas = &o.replicas
 	}
 	if s.Cmd.Flags().Changed("quorum") {
 		u.Quorum = &o.quorum
 	}
-	spec := wire.ClusterSpec{NodeTag: o.nodeTag}
-	u.ApplyTo(&spec)
-	if spec.Quorum == 0 {
-		spec.Quorum = max(spec.Replicas, 0)/2 + 1
+
+	base := wire.ClusterSpec{NodeTag: o.nodeTag, Replicas: 1}
+	if u.AcrossNodes != nil && *u.AcrossNodes {
+		base.Replicas = wire.MinAcrossNodes
 	}
-	if spec.NodeTag == "" {
-		tag, err := s.OwnTag(ctx)
-		if err != nil {
+	if base.NodeTag == "" {
+		if base.NodeTag, err = s.OwnTag(ctx); err != nil {
 			return err
 		}
-		spec.NodeTag = tag
 	}
 
-	request := wire.CreateCluster{Name: name, ClusterSpec: spec, Metadata: u.Metadata}
+	request := wire.CreateCluster{Name: name, ClusterSpec: specOf(base, u), Metadata: u.Metadata}
 	request.NotAcrossNodes = u.AcrossNodes != nil && !*u.AcrossNodes
 	if o.eachNode {
-		return createOnEachNode(ctx, s, request, o.wait)
+		return createOnEachNode(ctx, s, request, u, o.wait)
 	}
 
 	cluster, err := s.Client.CreateCluster(ctx, request, 0)
@@ -105,6 +100,19 @@ func createCluster(ctx context.Context, s *command.Session, name wire.ClusterNam
 		return err
 	}
 	return printReached(ctx, s, "creating", cluster, o.wait)
+}
+
+// specOf applies the settings that the user has given. The default quorum is a majority.
+func specOf(base wire.ClusterSpec, given wire.UpdateCluster) wire.ClusterSpec {
+	if given.Replicas != nil {
+		base.Quorum = 0
+	}
+
+	given.ApplyTo(&base)
+	if base.Quorum == 0 {
+		base.Quorum = max(base.Replicas, 0)/2 + 1
+	}
+	return base
 }
 
 // printReached waits until the cluster matches its spec, and prints it.
@@ -162,7 +170,7 @@ func allowedMemoryPolicies() []string {
 
 func removeCluster(ctx context.Context, c *client.Client, name string, wait time.Duration) (command.RemoveOutput, error) {
 	moves, err := c.RemoveCluster(ctx, wire.ClusterName(name), wait)
-	if err != nil {
+	if err != nil && !errors.Is(err, wire.ErrTimeout) {
 		return command.RemoveOutput{}, err
 	}
 	left, err := c.Cluster(ctx, wire.ClusterName(name))

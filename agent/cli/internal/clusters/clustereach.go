@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 
@@ -14,7 +15,7 @@ import (
 
 // createOnEachNode creates the request's cluster on each usable node of its tag that lacks it.
 // It prints the clusters of all those nodes, and leaves the existing ones unchanged.
-func createOnEachNode(ctx context.Context, s *command.Session, request wire.CreateCluster, wait time.Duration) error {
+func createOnEachNode(ctx context.Context, s *command.Session, request wire.CreateCluster, given wire.UpdateCluster, wait time.Duration) error {
 	if request.AcrossNodes {
 		return command.Usagef(s.Cmd, "give --each-node or --across-nodes, not both")
 	}
@@ -30,6 +31,10 @@ func createOnEachNode(ctx context.Context, s *command.Session, request wire.Crea
 	if len(nodes) == 0 {
 		return wire.InField("node_tag", wire.Errorf(wire.CodeNoLiveNode,
 			"no live node that is not draining carries %q: label one, or start an agent with that tag", request.NodeTag))
+	}
+
+	if members := membersOf(&status, request.Name, request.NodeTag); len(members) > 0 {
+		request.ClusterSpec = specOf(commonSpec(members), given)
 	}
 
 	clusters, missing, err := planEachNode(&status, request, nodes)
@@ -48,6 +53,50 @@ func createOnEachNode(ctx context.Context, s *command.Session, request wire.Crea
 		clusters = append(clusters, created)
 	}
 	return printAllReached(ctx, s, request.Name, clusters, wait)
+}
+
+// membersOf returns the specs of the clusters that an earlier command has created with this prefix.
+func membersOf(status *wire.Status, prefix wire.ClusterName, tag wire.NodeTag) (specs []wire.ClusterSpec) {
+	for _, c := range status.Clusters {
+		if c.Node != "" && c.Name == eachnode.Name(prefix, c.Node) && c.NodeTag == tag && c.Status.Phase != wire.PhaseRemoving {
+			specs = append(specs, c.ClusterSpec)
+		}
+	}
+	return specs
+}
+
+// commonSpec returns what a new node's cluster inherits: backup and TLS from any member, and each other
+// setting if all have the same. A default memory limit depends on the node.
+func commonSpec(members []wire.ClusterSpec) wire.ClusterSpec {
+	spec := members[0]
+	for _, m := range members {
+		spec.Backup, spec.TLS = spec.Backup || m.Backup, spec.TLS || m.TLS
+		if m.MaxMemoryDefault {
+			spec.MaxMemory = 0
+		}
+		if m.Replicas != spec.Replicas || m.Quorum != spec.Quorum {
+			spec.Replicas, spec.Quorum = 1, 1
+		}
+
+		clearUnless(&spec.MaxMemory, m.MaxMemory)
+		clearUnless(&spec.MaxMemoryPolicy, m.MaxMemoryPolicy)
+		clearUnless(&spec.EnableMetrics, m.EnableMetrics)
+		clearUnless(&spec.DownAfter, m.DownAfter)
+		clearUnless(&spec.FailoverTimeout, m.FailoverTimeout)
+		clearUnless(&spec.ParallelSyncs, m.ParallelSyncs)
+		clearUnless(&spec.Settings, m.Settings)
+		clearUnless(&spec.Kubernetes, m.Kubernetes)
+	}
+
+	spec.Node, spec.MaxMemoryDefault = "", false
+	return spec
+}
+
+// clearUnless leaves a setting to its default, unless it has that value.
+func clearUnless[T any](setting *T, value T) {
+	if !reflect.DeepEqual(*setting, value) {
+		*setting = *new(T)
+	}
 }
 
 // usableNodes returns the nodes of a tag that can take a cluster, and reports the others.

@@ -1,10 +1,12 @@
 package clusters
 
 import (
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
 
+	"github.com/framedb/framedb/agent/cli/internal/clitest"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/fleet/eachnode"
 )
@@ -35,4 +37,30 @@ func TestNodeClusterNamesAreValidAndDistinct(t *testing.T) {
 			t.Errorf("got %q for both nodes", name)
 		}
 	})
+}
+
+func TestNewNodeInheritsTheSettingsOfItsSet(t *testing.T) {
+	member := func(node wire.NodeName, spec wire.ClusterSpec) wire.Cluster {
+		spec.NodeTag, spec.Node, spec.Replicas, spec.Quorum = "site", node, 3, 2
+		return wire.Cluster{Name: eachnode.Name("cameras", node), ClusterSpec: spec}
+	}
+	status := wire.Status{Members: []wire.Member{{Name: "new", Alive: true, Tags: []wire.NodeTag{"site"}}}, Clusters: []wire.Cluster{
+		member("a", wire.ClusterSpec{EnableMetrics: true, DownAfter: 7000, MaxMemory: 1 << 30, MaxMemoryDefault: true}),
+		member("b", wire.ClusterSpec{EnableMetrics: true, DownAfter: 9000, MaxMemory: 1 << 30, MaxMemoryDefault: true, Backup: true}),
+		{Name: "cameras-other", ClusterSpec: wire.ClusterSpec{NodeTag: "site", TLS: true}},
+	}}
+
+	for flags, want := range map[string]string{
+		"":                             `"replicas":3,"quorum":2,"enable_metrics":true,"backup":true,"max_memory_policy":"","down_after_ms":0`,
+		" --replicas 1 --backup=false": `"replicas":1,"quorum":1,"enable_metrics":true,"backup":false,"max_memory_policy":"","down_after_ms":0`,
+	} {
+		f := newFakeAPI(t)
+		f.Answer("GET /v1/status", status)
+		f.Answer("POST /v1/clusters", clitest.Cluster("cameras-new", wire.PhaseReady))
+
+		o := clitest.Fixture{API: f}.Run(t, strings.Fields("cluster create cameras --each-node --node-tag site"+flags)...)
+		if got := strings.Join(f.CallsWith("POST"), "\n"); o.Code != 0 || !strings.Contains(got, want) {
+			t.Errorf("%q: got exit code %d, %s and\n%s\nwant %s", flags, o.Code, o.Stderr, got, want)
+		}
+	}
 }

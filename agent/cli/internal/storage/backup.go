@@ -189,15 +189,15 @@ func backupCells(b *wire.Backup) []any {
 	return []any{b.FrameDB, b.Name, formatTime(b.Created), took, b.Objects, command.FormatBytes(b.Bytes), selected(b), note}
 }
 
-// foreignNote marks a backup that the schedule of the present bucket never deletes.
+// foreignNote marks a backup that the schedule of the present instance never deletes.
 func foreignNote(b *wire.Backup) string {
 	switch {
 	case !b.Foreign:
 		return ""
 	case b.Identity == "":
-		return "names no bucket identity, so it stays until you delete it"
+		return "names no identity, so it stays until you delete it"
 	}
-	return fmt.Sprintf("of another bucket (%s), so it stays until you delete it", b.Identity)
+	return fmt.Sprintf("of another instance (%s), so it stays until you delete it", b.Identity)
 }
 
 // selected summarizes which objects a backup covers.

@@ -216,6 +216,11 @@ func removeBuckets(ctx context.Context, s *command.Session, names []string) erro
 
 	return command.RemoveAll(func(ctx context.Context, c *client.Client, name string, wait time.Duration) (command.RemoveOutput, error) {
 		removed, err := call(ctx, wire.FrameDBID(name), wait)
+		if errors.Is(err, wire.ErrTimeout) {
+			if left, lookupErr := c.BucketsNamed(ctx, wire.FrameDBID(name)); lookupErr == nil {
+				removed, err = left, nil // bucketRemoval reports them
+			}
+		}
 		if err != nil {
 			return command.RemoveOutput{}, err
 		}

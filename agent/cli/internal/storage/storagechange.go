@@ -64,7 +64,7 @@ func (fl *storageFlags) update(cmd *cobra.Command) (u wire.UpdateStorage, err er
 	given := cmd.Flags().Changed
 	u.Copies = fl.copies
 	if given("size") {
-		u.StorageSize = new(units.Quantity(fl.size))
+		u.StorageSize = new(yamlfile.WithUnit(units.Quantity(fl.size)))
 	}
 	if given("exclusive") {
 		u.Exclusive = &fl.exclusive
@@ -195,7 +195,7 @@ func createStorage(ctx context.Context, s *command.Session, create wire.CreateSt
 	if err != nil {
 		return err
 	}
-	create.StorageSize, create.Exclusive, create.External, create.Backup = units.Quantity(o.size), o.exclusive, u.External, u.Backup
+	create.StorageSize, create.Exclusive, create.External, create.Backup = yamlfile.WithUnit(units.Quantity(o.size)), o.exclusive, u.External, u.Backup
 	if u.Parameters != nil {
 		create.Parameters = *u.Parameters
 	}
@@ -366,7 +366,7 @@ func isOrIsMemberOf(id string, name wire.FrameDBID) bool {
 }
 
 func removeStorage(ctx context.Context, c *client.Client, id string, wait time.Duration) (command.RemoveOutput, error) {
-	if _, err := c.RemoveStorage(ctx, wire.FrameDBID(id), wait); err != nil {
+	if _, err := c.RemoveStorage(ctx, wire.FrameDBID(id), wait); err != nil && !errors.Is(err, wire.ErrTimeout) {
 		return command.RemoveOutput{}, err
 	}
 	left, err := c.PersistentInstance(ctx, wire.FrameDBID(id))

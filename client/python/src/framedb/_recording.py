@@ -364,7 +364,9 @@ class Recording:
         return self._open(route, {**query, **period, "wait": "false"})
 
     def _open(self, route: str, query: dict[str, str]) -> _Opened:
-        target, timeout = f"{self._path}{route}?{urlencode({'wait': 'true', **query})}", self._client.settings.timeout
+        # A stream delivers what there is, and then raises an error if it may be incomplete.
+        target = f"{self._path}{route}?{urlencode({'wait': 'true', 'partial': 'true', **query})}"
+        timeout = self._client.settings.timeout
 
         def send(agent: Agent) -> _Opened:
             return agent.open("GET", target, None, {}, timeout + _LONGEST_WAIT)

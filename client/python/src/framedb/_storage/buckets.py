@@ -18,7 +18,7 @@ class Bucket:
 
     name: str
     state: str
-    """One of "creating", "ready", "degraded", "removing", "unreachable" if it did not answer, and "unknown" if nobody reports on it."""
+    """One of "creating", "ready", "degraded", "removing", "unknown", and "unreachable" if it did not answer."""
     reason: str
     """Why it is not ready, or ""."""
     bytes: int | None
@@ -34,6 +34,13 @@ class Bucket:
     """1 or 3, or None if a store and a database keep copies that FrameDB cannot count."""
     complete_copies: int | None = None
     """How many of three copies have all objects."""
+
+
+def _size(size: str | int | None) -> str:
+    """Give a number its unit, because the agent refuses a small size without one."""
+    if not size:
+        return ""
+    return size if isinstance(size, str) else f"{size}B"
 
 
 def _bucket(fields: dict[str, Any]) -> Bucket:
@@ -104,7 +111,7 @@ class BucketCalls:
 
         Raises ConflictError if the name is taken.
         """
-        spec: dict[str, Any] = {"size": str(size or ""), "node_tag": node_tag, "each_node": each_node, "store": store}
+        spec: dict[str, Any] = {"size": _size(size), "node_tag": node_tag, "each_node": each_node, "store": store}
         spec |= _given(node=node, engine=engine, identity=identity, copies=0 if copies == 1 else copies)
 
         login = _given(user=external_user, database=external_database, tls=external_tls, ca=external_ca)
@@ -125,11 +132,11 @@ class BucketCalls:
 
     def update_bucket(self, name: str, *, size: str | int | None, wait: float = 120.0) -> list[Bucket]:
         """Change the size of a bucket. None removes the limit."""
-        changed = self._change_buckets("PATCH", path("buckets", name), {"size": str(size or "")}, wait)
+        changed = self._change_buckets("PATCH", path("buckets", name), {"size": _size(size)}, wait)
         return [_bucket(b) for b in changed]
 
     def move_bucket(self, name: str, to: str, *, single: bool = False, wait: float = 120.0) -> Bucket:
-        """Move a bucket with one copy to the node `to`. After `wait` seconds, the move goes on by itself.
+        """Move a bucket with one copy to the node `to`. After `wait` seconds, it raises an error and the move goes on.
 
         The bucket pauses while its database is copied. `single` takes it out of its set. Of three copies,
         `move_storage` replaces one.

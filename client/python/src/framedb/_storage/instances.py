@@ -61,7 +61,7 @@ def _instance(fields: dict[str, Any]) -> PersistentInstance:
 
 
 class InstanceCalls:
-    """The calls of `FrameDB` that manage persistent instances. After `wait` seconds, a change goes on without them."""
+    """The calls of `FrameDB` that manage persistent instances. After `wait` seconds they fail, and a change goes on."""
 
     _client: Client
 
