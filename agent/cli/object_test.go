@@ -250,6 +250,7 @@ func TestObjectCommandsTransferDirectories(t *testing.T) {
 
 // Long transfers show their progress.
 func TestObjectListPrintsTheFirstKeys(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	a := apitest.StartRemote(t)
 	a.Cluster("mem", redistest.StartCluster(t, 1))
@@ -281,6 +282,16 @@ func TestObjectListPrintsTheFirstKeys(t *testing.T) {
 		if got, want := strings.Contains(o.Stderr, "truncated"), limit < len(keys); got != want {
 			t.Errorf("--limit %d: got the note %q, want a truncation: %v", limit, o.Stderr, want)
 		}
+	}
+
+	s.ok("ls", "mem")
+	for i := len(keys); i <= 1000; i++ {
+		if _, err := store.Put(t.Context(), objects.Key(fmt.Sprint(i)), strings.NewReader("x"), objects.PutOptions{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if o := s.run("ls", "mem"); o.Code != command.ExitFailed || !strings.Contains(o.Stderr, "raise --limit") {
+		t.Errorf("got exit code %d and %q beyond the default limit, want a failure", o.Code, o.Stderr)
 	}
 }
 

@@ -55,7 +55,7 @@ func listJobs(ctx context.Context, s *command.Session, args []string) error {
 	}
 
 	if len(all.Unreachable) > 0 {
-		s.Note("the jobs of %s are missing, because those buckets do not answer", command.Join(all.Unreachable))
+		return wire.Errorf(wire.CodeUnavailable, "the jobs of %s are missing, because those buckets do not answer", command.Join(all.Unreachable))
 	}
 	return nil
 }

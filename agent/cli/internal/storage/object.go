@@ -2,6 +2,7 @@ package storage
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -122,18 +123,27 @@ lists one member after another, and fails if one of them does not answer.`,
 				return err
 			}
 
-			if more {
-				s.Note(truncatedList)
-			}
-			return s.Print(command.NotNil(list), func() { objectTable(s, list) })
+			return errors.Join(s.Print(command.NotNil(list), func() { objectTable(s, list) }), checkWholeList(s, more))
 		}),
 	}
 	addFramesFlag(cmd)
-	cmd.Flags().IntVar(&limit, "limit", 1000, "maximum number of objects")
+	cmd.Flags().IntVar(&limit, "limit", 1000, "maximum number of objects; without this flag, a longer list is an error")
 	return cmd
 }
 
-const truncatedList = "the list is truncated: raise --limit"
+// checkWholeList fails for a list that the default limit has cut, which a script would take for all objects.
+func checkWholeList(s *command.Session, isCut bool) error {
+	const truncated = "the list is truncated: raise --limit"
+
+	switch {
+	case !isCut:
+	case s.Cmd.Flags().Changed("limit"):
+		s.Note(truncated)
+	default:
+		return errors.New(truncated)
+	}
+	return nil
+}
 
 func listInstance(ctx context.Context, s *command.Session, n objectdir.Name, limit int) (list []objects.Info, more bool, err error) {
 	at, err := s.OpenObjects(ctx, n.ID)

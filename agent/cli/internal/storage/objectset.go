@@ -147,9 +147,7 @@ func listSet(ctx context.Context, s *command.Session, set wire.Set, n objectdir.
 			"the list lacks %s that the token does not allow: name a member, or give --local", command.Plural(set.Hidden, "member")))
 	}
 
-	if more || len(all) > limit {
-		s.Note(truncatedList)
-	}
+	failures = append(failures, checkWholeList(s, more || len(all) > limit))
 	all = all[:min(len(all), limit)]
 	return errors.Join(append(failures, s.Print(all, func() { setTable(s, all) }))...)
 }
