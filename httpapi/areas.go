@@ -74,7 +74,7 @@ func newSharedDeps(cfg *Config) (s sharedDeps, err error) {
 		Planner: s.planner, Unstored: cfg.Unstored, DiscardUnstored: cfg.DiscardUnstored,
 		Node: cfg.Node, Store: cfg.Store, Sync: cfg.Sync, Specs: cfg.Specs, CheckStorage: cfg.CheckStorage, Sentinels: cfg.Sentinels, Backups: cfg.Backups,
 		Nodes: adaptNodes(cfg.Nodes), Consumers: cfg.Consumers, Groups: cfg.Groups, Tokens: cfg.Tokens.inner(), Members: cfg.Members,
-		Clusters: s.clusters, Others: s.peerClient, Stopping: s.stopping, Buckets: cfg.Agent.Buckets,
+		Clusters: s.clusters, Others: s.peerClient, Stopping: s.stopping, Buckets: cfg.Agent.Buckets, Driver: cfg.Driver,
 		CheckPodDatabase: cfg.Agent.CheckPodDatabase, CopyNodes: cfg.Agent.CopyNodes, IsPersonal: cfg.Agent.IsPersonal,
 	})
 	s.web, err = web.New(web.Config{

@@ -62,6 +62,7 @@ type Config struct {
 	Tokens       *web.Tokens
 	IsPersonal   bool
 	Members      func() []wire.Member
+	Driver       string
 
 	// CheckPodDatabase is that of agentparts.API. It is nil outside Kubernetes.
 	CheckPodDatabase func(node wire.NodeName, existing int) error

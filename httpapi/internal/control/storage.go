@@ -275,7 +275,7 @@ func checkUnit(field string, size *string) error {
 // checkDeployable refuses a spec that the driver cannot deploy. old is nil for a new instance.
 func (s *Service) checkDeployable(old, spec *wire.StorageSpec) error {
 	isGrowing := spec.Replicas.TiKV > 1 && (old == nil || spec.Replicas.TiKV > old.Replicas.TiKV)
-	if isGrowing && !s.onKubernetes() && spec.External == nil {
+	if isGrowing && s.cfg.Driver == "process" && spec.External == nil {
 		return wire.InField("replicas.tikv", wire.Errorf(wire.CodeInvalidArgument,
 			"outside Kubernetes there is no TiKV, so this would keep one copy: leave it out. %s", findings.ThreeCopies))
 	}
