@@ -164,6 +164,8 @@ func (d *directory) examine(ctx context.Context, dir *os.Root, dirName, base str
 	switch {
 	case err != nil:
 		return false, d.noteFailure(name, err, v)
+	case info.IsDir() && d.isReserved(info):
+		v.leaveOut(name, wire.LeftOutExcluded)
 	case info.IsDir() && d.makesKey(name+"/x"):
 		return true, nil
 	case info.IsDir():
