@@ -131,8 +131,6 @@ func checkLinkFolder(folder string) error {
 		return Errorf(CodeInvalidArgument, "a link cannot take the whole bucket, which also keeps results: give a folder, such as photos/")
 	case len(folder) > MaxLinkFolder || !isPlainText(folder):
 		return Errorf(CodeInvalidArgument, "give at most %d bytes of printable UTF-8", MaxLinkFolder)
-	case strings.HasPrefix(folder, "results/"), strings.HasPrefix(folder, "recordings/"):
-		return Errorf(CodeInvalidArgument, "FrameDB stores its own objects in results/ and recordings/: give another folder")
 	}
 
 	for part := range strings.SplitSeq(strings.TrimSuffix(folder, "/"), "/") {

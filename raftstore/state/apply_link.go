@@ -50,7 +50,7 @@ func (v *View) bucketsNamed(name wire.FrameDBID) (buckets []*wire.PersistentInst
 
 // CheckLink refuses a link that PutLink would refuse. The bucket need not exist yet.
 //
-// Errors: ErrInvalidArgument, ErrConflict (it overlaps another link, or a watched directory).
+// Errors: ErrInvalidArgument, ErrConflict (it overlaps another link, a recording or a watched directory).
 func (v *View) CheckLink(name wire.FrameDBID, spec wire.LinkSpec) error {
 	if err := spec.Validate(); err != nil {
 		return err
@@ -71,6 +71,9 @@ func (v *View) CheckLink(name wire.FrameDBID, spec wire.LinkSpec) error {
 			spec.Node = p.Bodies.Node
 		}
 		if err := checkOtherLinks(p, spec.Folder); err != nil {
+			return err
+		}
+		if err := v.checkNotRecorded(p, spec.Folder); err != nil {
 			return err
 		}
 		if err := v.checkNotWatched(&spec); err != nil {

@@ -1,6 +1,7 @@
 package state_test
 
 import (
+	"errors"
 	"fmt"
 	"reflect"
 	"testing"
@@ -53,5 +54,31 @@ func TestLinksOfASetReachLaterMembers(t *testing.T) {
 	addMember(3)
 	if got := len(linksOf("site-n1")) + len(linksOf("site-n2")) + len(linksOf("site-n3")); got != 1 {
 		t.Errorf("got %d links after the removal, want only that of the first member", got)
+	}
+}
+
+func TestLinkAndRecordingDoNotShareAFolder(t *testing.T) {
+	l := newLog()
+	spec := wire.StorageSpec{NodeTag: "site", Exclusive: true, Bodies: &wire.Bodies{Set: "site", Node: "n1", Identity: "0000000000000001"}}
+	must(t, l.do(t, state.CreateStorage{ID: "site-n1", Spec: spec, Password: "secret"}))
+	link := state.PutLink{Bucket: "site-n1", Spec: wire.LinkSpec{Folder: "recordings/calls/", Origin: "/calls", Node: "n1"}}
+
+	wantConflict := func(c state.Command) {
+		t.Helper()
+		if r := l.do(t, c); !errors.Is(r.Err, wire.ErrConflict) {
+			t.Errorf("%+v: got %v, want a conflict", c, r.Err)
+		}
+	}
+
+	for _, name := range []wire.FrameDBID{"site", "site-n1"} {
+		record := state.PutRecordedStage{RecordedStage: wire.RecordedStage{Stage: "faces", Instance: name}}
+
+		must(t, l.do(t, link))
+		wantConflict(record)
+		must(t, l.do(t, state.RemoveLink{Bucket: link.Bucket, Folder: link.Spec.Folder}))
+
+		must(t, l.do(t, record))
+		wantConflict(link)
+		must(t, l.do(t, state.DeleteRecordedStage{Stage: "faces"}))
 	}
 }

@@ -71,7 +71,7 @@ func TestLinkChangesArePlanned(t *testing.T) {
 		{"{bucket: set, folder: b/, origin: /b}, {bucket: set-n, folder: b/, origin: /b}", false, "it overlaps"},
 		{"{bucket: one, folder: b, origin: /b}, {bucket: one, folder: b/, origin: /c}", false, "lists it twice"},
 		{"{bucket: two, folder: b/, origin: /b}", false, "list it under buckets"},
-		{"{bucket: one, folder: results/, origin: /b}", false, "give another folder"},
+		{"{bucket: one, folder: a/../, origin: /b}", false, "give a folder such as"},
 		{"{bucket: one, folder: b/, origin: photos}", false, "give an absolute path"},
 		{"{bucket: one, folder: b/, origin: /b, node: dead}", false, "is unknown or down"},
 		{"{bucket: set, folder: b/, origin: /b, shared: true}", false, "link it in a single bucket"},

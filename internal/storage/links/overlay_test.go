@@ -148,11 +148,12 @@ func writesAreForbidden(fx *fixture) {
 
 func foldersAreRefused(fx *fixture) {
 	must(fx.t, fx.put("full/a"))
+	must(fx.t, fx.put("results/job.json"))
 	must(fx.t, fx.tryLink(wire.LinkSpec{Folder: "a/b/", Origin: fx.origin.Path}))
 
 	for folder, words := range map[string]string{
-		"": "folder", "/": "whole bucket", "full": "has objects", "a/": "overlaps", "a/b/c/": "overlaps", "results/x/": "results/",
-		"recordings": "recordings/", "x//y/": "empty", "x/../": "'..'", "x\ny/": "printable", strings.Repeat("x", 200): "200 bytes",
+		"": "folder", "/": "whole bucket", "full": "has objects", "a/": "overlaps", "a/b/c/": "overlaps", "results/": "has objects",
+		"x//y/": "empty", "x/../": "'..'", "x\ny/": "printable", strings.Repeat("x", 200): "200 bytes",
 	} {
 		err := fx.tryLink(wire.LinkSpec{Folder: folder, Origin: fx.origin.Path})
 		if err == nil || wire.AsError(err).Field != "folder" || !strings.Contains(err.Error(), words) {
@@ -166,6 +167,10 @@ func foldersAreRefused(fx *fixture) {
 	if all := fx.config.Store.View().PersistentInstances(); len(all) != 1 || len(all[0].Links) != 1 {
 		fx.t.Errorf("got %+v, want one bucket with one link", all)
 	}
+
+	// Nothing uses these folders.
+	must(fx.t, fx.tryLink(wire.LinkSpec{Folder: "recordings/", Origin: fx.origin.Path}))
+	must(fx.t, fx.tryLink(wire.LinkSpec{Folder: "results/trial/", Origin: fx.origin.Path}))
 }
 
 func watchedDirectoriesAreRefused(fx *fixture) {
