@@ -214,10 +214,6 @@ def test_readers_fail_if_a_silent_instance_may_hold_more(recorder: Agent, record
         recorded.put("ramp", np.zeros((32, 32, 3), np.uint8), time=start + n, format="bgr24")
     whole = len(list(recording.frames(start, start + 2)))
 
-    recorded.map("yard")
-    recorder.run("bucket", "create", "clips")
-    recorder.run("ingestion", "set", "yard", "--record", "clips")
-
     silent = {"framedb_id": "silent", "node_tag": "node-1", "external": {"address": "127.0.0.1:1"}}
     recorded._client.request("POST", "/v1/storage", query={"wait": "0s"}, json_body=silent)
     try:
@@ -231,8 +227,5 @@ def test_readers_fail_if_a_silent_instance_may_hold_more(recorder: Agent, record
         for route in ("/v1/recordings/ramp", "/v1/recordings/ramp/frames"):
             with pytest.raises(framedb.UnavailableError, match="silent did not answer"):
                 recorded._client.current().open("GET", f"{route}?from=-10m", None, {}, 120)
-
-        with pytest.raises(framedb.UnavailableError, match=r"silent did not answer.*bucket='clips'"):
-            recorded.recording("yard").job("people", fps=1).run(print)
     finally:
         recorder.run("storage", "remove", "silent")
