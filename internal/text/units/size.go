@@ -60,11 +60,11 @@ func FormatSize(n int64) string {
 	return strconv.FormatInt(n, 10) + unit
 }
 
-// Quantity spells a size that ends in B as Kubernetes does: 10GiB becomes 10Gi. It returns any
-// other text unchanged, for the caller to validate.
+// Quantity spells a size as Kubernetes does, with a whole number: 10GiB becomes 10Gi, and 1.5Gi 1536Mi.
+// It returns any other text unchanged, for the caller to validate.
 func Quantity(text string) string {
 	n, err := ParseSize(text)
-	if err != nil || !strings.HasSuffix(text, "B") {
+	if err != nil {
 		return text
 	}
 

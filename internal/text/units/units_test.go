@@ -11,6 +11,7 @@ func TestSizeHasOneValueInEachSpelling(t *testing.T) {
 	for text, want := range map[string]string{
 		"100GB": "100000000000 100G", "100G": "100000000000 100G", "1GiB": "1073741824 1Gi", "10Gi": "10737418240 10Gi",
 		"1.5 GiB": "1610612736 1536Mi", "1.5GB": "1500000000 1500M", "2KB": "2000 2000", "7B": "7 7",
+		"1.5Gi": "1610612736 1536Mi", "2.5G": "2500000000 2500M", "2K": "2000 2000",
 	} {
 		n, err := ParseSize(text)
 		if got := fmt.Sprint(n, " ", Quantity(text)); got != want || err != nil {
