@@ -70,7 +70,7 @@ func (a *agent) seesPicture(ctx context.Context, source wire.SourceID) (sees boo
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	camera := video.Camera{
-		Address: address, CA: row.Camera.CA, RecordOnly: row.Record != nil && row.Record.Only,
+		Address: address, Trust: video.TrustOf(row.Camera), RecordOnly: row.Record != nil && row.Record.Only,
 		Options: video.Options{FFmpeg: a.cfg.FFmpeg, HWAccel: a.cfg.FFmpegHWAccel, FPS: row.FPS, Keyframes: row.Keyframes, Sizes: []string{"64x64"}},
 		Failed:  func(*video.Failure) { cancel() },
 		Deliver: func(f video.Frame, _ string) {

@@ -4716,7 +4716,8 @@ components:
                 form keeps the stored URL, and the stored login unless it has another one
             login: {type: string, writeOnly: true, description: 'user:password, unescaped'}
             node: {$ref: '#/components/schemas/NodeName'}
-            ca: {type: string, description: "the authorities of the camera's certificate, in PEM; without it, the certificate is not verified"}
+            ca: {type: string, description: "the camera's own certificate or its authorities, in PEM; default the system's authorities"}
+            insecure: {type: boolean, description: accept any certificate}
         fps: {type: number, minimum: 0, maximum: 1000, description: "the highest rate at which the camera's frames are kept; 0 keeps all"}
         pixels: {enum: [jpeg, bgr24], description: "the format of the camera's frames; default jpeg"}
         keyframes: {type: boolean, description: "decode only the camera's keyframes"}
@@ -4755,6 +4756,7 @@ components:
         url: {type: string, maxLength: 1000, description: 'the stored login stays if the scheme, host and port do; otherwise give `login` too'}
         login: {type: string, description: 'user:password, unescaped'}
         ca: {type: string}
+        insecure: {type: boolean}
         node: {type: string}
         fps: {type: number, minimum: 0, maximum: 1000}
         pixels: {enum: [jpeg, bgr24], description: a new camera gets bgr24 in shared memory if its first picture shows that this fits}

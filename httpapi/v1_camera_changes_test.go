@@ -280,3 +280,26 @@ func TestRepeatedEditOfACameraUndoesNoLaterChange(t *testing.T) {
 		}
 	}
 }
+
+func TestCameraIsInsecureOnlyIfAsked(t *testing.T) {
+	t.Parallel()
+	a := newAPI(t).populate()
+	const ca = `"ca":"-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"`
+
+	for _, step := range []struct {
+		method, body    string
+		insecure, hasCA bool
+	}{
+		{"POST", `{"url":"rtsps://127.0.0.1:9/main"}`, false, false},
+		{"PATCH", `{"insecure":true}`, true, false},
+		{"PATCH", `{"fps":2}`, true, false},
+		{"PATCH", "{" + ca + "}", false, true},
+		{"PATCH", `{"insecure":true}`, true, false},
+	} {
+		r := changeGate(a, step.method, step.body)
+		if got := settingsOfGate(a).Camera; r.status >= 300 || got.Insecure != step.insecure || (got.CA != "") != step.hasCA {
+			t.Errorf("got %s and %+v, want %+v", r.body, got, step)
+		}
+	}
+	changeGate(a, "PATCH", `{"insecure":true,`+ca+"}").refused(t, wire.CodeInvalidArgument, "insecure")
+}

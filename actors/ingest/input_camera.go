@@ -21,7 +21,7 @@ import (
 // CameraInput is a camera and how to decode it. A change of any field needs a new connection.
 type CameraInput struct {
 	Address         wire.CameraAddress
-	CA              string
+	Trust           video.Trust
 	FFmpeg, HWAccel string
 	DirectRead      bool
 	Keyframes       bool
@@ -80,7 +80,7 @@ func (f *Fetcher) runCamera(ctx context.Context, log *slog.Logger) {
 	c := &cameraFetcher{Fetcher: f, log: log.With("camera", in.Address.String()), backlog: make(chan cameraFrame, cameraBacklog)}
 	c.gate.Consumers = f.Consumers
 	camera := &video.Camera{
-		Address: in.Address, CA: in.CA, RecordOnly: in.Record.Only, Deliver: c.deliver, Failed: c.failed, Record: c.record,
+		Address: in.Address, Trust: in.Trust, RecordOnly: in.Record.Only, Deliver: c.deliver, Failed: c.failed, Record: c.record,
 		Options: video.Options{
 			FFmpeg: in.FFmpeg, HWAccel: in.HWAccel, FPS: in.FPS, Keyframes: in.Keyframes, Rotate: in.Rotate, Fit: in.Fit,
 			Pixels: in.Pixels, Sizes: strings.Fields(in.Sizes), DirectRead: in.DirectRead, Alloc: c.alloc,

@@ -26,7 +26,7 @@ func (c *cameraFetcher) connect(ctx context.Context, camera *video.Camera) {
 func (c *cameraFetcher) splitOffRecording(camera *video.Camera) *video.Camera {
 	in := c.Input.Camera
 	copier := &video.Camera{
-		Address: in.recordAddress(), CA: in.CA, RecordOnly: true, Options: video.Options{FFmpeg: in.FFmpeg},
+		Address: in.recordAddress(), Trust: in.Trust, RecordOnly: true, Options: video.Options{FFmpeg: in.FFmpeg},
 		Record: c.recordWithOffset, Failed: c.recordingFailed,
 		Deliver: func(video.Frame, string) { c.setRecordState(wire.CameraStreaming) },
 	}

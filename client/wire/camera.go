@@ -21,9 +21,11 @@ type IngestCamera struct {
 	Login string `json:"login,omitempty"`
 	// Node pins the camera to one node. The default is the owner of the source's first cluster.
 	Node NodeName `json:"node,omitempty"`
-	// CA holds the authorities of the camera's certificate, in PEM. Without it, the certificate is
-	// not verified.
+	// CA holds the camera's own certificate or its authorities, in PEM. The default is the system's
+	// authorities.
 	CA string `json:"ca,omitempty"`
+	// Insecure accepts any certificate, so whoever can intercept the connection gets the login.
+	Insecure bool `json:"insecure,omitempty"`
 }
 
 // Pixels is the format of decoded pictures.
@@ -125,7 +127,7 @@ type CameraStatus struct {
 	DecodeErrors int64 `json:"decode_errors"`
 	// RawBytes is what all sizes of one frame take as raw pixels, once that is known.
 	RawBytes int64 `json:"raw_bytes,omitempty"`
-	// SendsJPEG says that the camera sends JPEGs over HTTP, instead of video.
+	// SendsJPEG says that the camera sends JPEGs instead of video. Over RTSP, those cannot be recorded.
 	SendsJPEG bool `json:"sends_jpeg,omitempty"`
 	// PixelPath says how raw pixels leave ffmpeg: "direct" with one copy, or else "socket", for
 	// which PixelPathReason gives the reason.
@@ -279,6 +281,9 @@ func (s *IngestionSpec) validateCamera() error {
 		return InField("camera.ca", err)
 	} else if s.Camera.CA != "" && !strings.HasSuffix(address.Scheme, "s") {
 		return InField("camera.ca", Errorf(CodeInvalidArgument, "%s has no TLS: give a URL that begins with %[1]ss://", address.Scheme))
+	}
+	if s.Camera.CA != "" && s.Camera.Insecure {
+		return InField("camera.insecure", Errorf(CodeInvalidArgument, "the camera has a CA, which this would ignore: give only one of them"))
 	}
 	if node := s.Camera.Node; node != "" {
 		if err := node.Validate(); err != nil {

@@ -12,8 +12,11 @@ type CameraSettings struct {
 	// host, Login must be given too.
 	URL   string    `json:"url,omitempty"`
 	Login *string   `json:"login,omitempty"`
-	CA    *string   `json:"ca,omitempty"`
 	Node  *NodeName `json:"node,omitempty"`
+
+	// CA and Insecure exclude each other, so setting one clears the other.
+	CA       *string `json:"ca,omitempty"`
+	Insecure *bool   `json:"insecure,omitempty"`
 
 	FPS       *float64  `json:"fps,omitempty"`
 	Pixels    Pixels    `json:"pixels,omitempty"`

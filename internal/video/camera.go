@@ -31,8 +31,7 @@ type Recording interface {
 // Camera decodes a network camera. Run calls its functions one at a time, except Record.
 type Camera struct {
 	Address wire.CameraAddress
-	// CA holds the authorities of the camera's certificate, in PEM. Without it, any is accepted.
-	CA      string
+	Trust   Trust
 	Options Options
 	// RecordOnly decodes nothing. Deliver then gets a frame without pictures for each packet.
 	RecordOnly bool

@@ -51,7 +51,7 @@ func (openRecording) End() {}
 // newCopier returns a Camera that only records, and knows what the first connection has shown.
 func (c *Camera) newCopier(first *packetClock) *Camera {
 	return &Camera{
-		Address: c.Address, CA: c.CA, Options: Options{FFmpeg: c.Options.FFmpeg}, RecordOnly: true,
+		Address: c.Address, Trust: c.Trust, Options: Options{FFmpeg: c.Options.FFmpeg}, RecordOnly: true,
 		checked: true, onlyUDP: c.onlyUDP, wrongStamps: c.wrongStamps,
 		isInOrder: first.isInOrder() && !c.wrongStamps,
 		Deliver:   func(Frame, string) {},

@@ -2,7 +2,6 @@ package video
 
 import (
 	"cmp"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -52,9 +51,6 @@ func failureOf(err error) *Failure {
 	}
 	if e, ok := errors.AsType[*url.Error](err); ok {
 		err = e.Err // without the URL
-	}
-	if e, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		return &Failure{CauseCertificate, e.Err.Error()}
 	}
 	switch e, isNetwork := errors.AsType[*net.OpError](err); {
 	case errors.Is(err, ErrNoFFmpeg):

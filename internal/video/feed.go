@@ -3,8 +3,6 @@ package video
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"io"
 	"net"
 	"net/url"
@@ -61,22 +59,6 @@ func secrets(a wire.CameraAddress) []string {
 		all = append(all, strings.Trim(path[strings.LastIndex(path, "/")+1:], "/"))
 	}
 	return slices.DeleteFunc(all, func(s string) bool { return len(s) < 2 })
-}
-
-// tlsConfig verifies the camera only if an authority is given, because most have self-signed
-// certificates. Many also have old ciphers, which then take nothing away.
-func (c *Camera) tlsConfig() *tls.Config {
-	config := &tls.Config{ServerName: c.url().Hostname()}
-	if c.CA != "" {
-		config.RootCAs = x509.NewCertPool()
-		config.RootCAs.AppendCertsFromPEM([]byte(c.CA)) // with none, nothing is trusted
-		return config
-	}
-	config.InsecureSkipVerify, config.MinVersion = true, tls.VersionTLS10
-	for _, suite := range append(tls.CipherSuites(), tls.InsecureCipherSuites()...) {
-		config.CipherSuites = append(config.CipherSuites, suite.ID)
-	}
-	return config
 }
 
 // url returns the camera's URL without its login.

@@ -157,7 +157,7 @@ type webClient struct {
 
 func (c *Camera) newWebClient(ctx context.Context) *webClient {
 	w := &webClient{ctx: ctx, login: c.Address.Login, transport: &http.Transport{
-		DialContext: (&net.Dialer{Timeout: networkTimeout}).DialContext, TLSClientConfig: c.tlsConfig(),
+		DialContext: (&net.Dialer{Timeout: networkTimeout}).DialContext, TLSClientConfig: c.Trust.tlsConfig(c.url().Hostname()),
 		TLSHandshakeTimeout: networkTimeout, MaxResponseHeaderBytes: 64 << 10,
 	}}
 	w.client.Jar, _ = cookiejar.New(nil) // cannot fail

@@ -25,7 +25,7 @@ func (c *Camera) openStream(ctx context.Context) (*feed, error) {
 		}
 	}
 	relay := func() error { return nil }
-	if c.CA != "" && a.Scheme != plain {
+	if !c.Trust.Insecure && a.Scheme != plain {
 		var err error
 		if a.Host, relay, err = c.relayTLS(ctx); err != nil {
 			return nil, err
@@ -93,7 +93,7 @@ func ffmpegURL(a wire.CameraAddress) string {
 func (c *Camera) dial(ctx context.Context, to *url.URL) (conn net.Conn, err error) {
 	dialer := &net.Dialer{Timeout: networkTimeout}
 	if strings.HasSuffix(to.Scheme, "s") {
-		conn, err = (&tls.Dialer{NetDialer: dialer, Config: c.tlsConfig()}).DialContext(ctx, "tcp", hostPort(to))
+		conn, err = (&tls.Dialer{NetDialer: dialer, Config: c.Trust.tlsConfig(c.url().Hostname())}).DialContext(ctx, "tcp", hostPort(to))
 	} else {
 		conn, err = dialer.DialContext(ctx, "tcp", hostPort(to))
 	}

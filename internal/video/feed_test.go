@@ -232,7 +232,7 @@ func TestCameraIgnoresStrayTimestamp(t *testing.T) {
 	}
 }
 
-func TestCameraCertificateIsVerifiedOnlyWithAuthority(t *testing.T) {
+func TestCameraCertificateIsVerifiedUnlessInsecure(t *testing.T) {
 	tiertest.Slow(t)
 	t.Parallel()
 	picture, clip := jpeg77(t), videotest.File(t, videotest.Spec{})
@@ -249,11 +249,12 @@ func TestCameraCertificateIsVerifiedOnlyWithAuthority(t *testing.T) {
 			user := map[string]string{"rtsps": login}[name]
 			address, ca := behindTLS(t, server(t))
 			t.Run("another", func(t *testing.T) {
-				watch(t, address, user, Camera{CA: "none"}).fails(CauseCertificate, "unknown authority")
+				watch(t, address, user, Camera{Trust: Trust{CA: "none"}}).fails(CauseCertificate, "unknown authority")
 			})
-			t.Run("its own", func(t *testing.T) { watch(t, address, user, Camera{CA: ca}).await("") })
+			t.Run("default", func(t *testing.T) { watch(t, address, user, Camera{}).fails(CauseCertificate, "--ca-file") })
+			t.Run("its own", func(t *testing.T) { watch(t, address, user, Camera{Trust: Trust{CA: ca}}).await("") })
 			address, _ = behindTLS(t, server(t))
-			watch(t, address, user, Camera{}).await("")
+			watch(t, address, user, Camera{Trust: Trust{Insecure: true}}).await("")
 		})
 	}
 }
@@ -282,13 +283,13 @@ func TestCameraReadsJPEGs(t *testing.T) {
 			io.WriteString(w, picture)
 		}
 	})
-	secure, _ := behindTLS(t, plain+"/multipart")
+	secure, ca := behindTLS(t, plain+"/multipart")
 	redirect := serve(t, http.RedirectHandler(secure, http.StatusFound).ServeHTTP)
 	for _, address := range []string{plain + "/multipart", plain + "/no-first-boundary", plain + "/no-boundary", plain + "/snapshot", redirect} {
 		t.Run(filepath.Base(address), func(t *testing.T) {
 			t.Parallel()
 			began := time.Now()
-			w := watch(t, address, login, Camera{Options: Options{FPS: 4}})
+			w := watch(t, address, login, Camera{Trust: Trust{CA: ca}, Options: Options{FPS: 4}})
 			for range 4 {
 				if n := w.number(w.await(""), 0); n != 77 || w.failure != nil {
 					t.Fatalf("the picture shows %d; %v", n, w.failure)

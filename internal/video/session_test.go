@@ -29,7 +29,7 @@ func TestCameraEndsItsSessionInOrder(t *testing.T) {
 			server := videotest.NewCamera(t, videotest.Spec{Frames: 25}, "")
 			url := server.URL()
 			if name == "relay" {
-				url, c.CA = behindTLS(t, url)
+				url, c.Trust.CA = behindTLS(t, url)
 			}
 
 			c.teardownTimeout = time.Minute

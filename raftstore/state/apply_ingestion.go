@@ -51,7 +51,7 @@ func (c PutIngestion) apply(t *tx) (any, error) {
 		if address, err = cameraAddress("camera.url", requested, stored); err != nil {
 			return nil, err
 		}
-		row.Camera = &wire.IngestCamera{URL: address.String(), Node: requested.Node, CA: requested.CA}
+		row.Camera = &wire.IngestCamera{URL: address.String(), Node: requested.Node, CA: requested.CA, Insecure: requested.Insecure}
 	}
 
 	storedRecord, _ := t.RecordAddress(c.Source)

@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/metadata"
 	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/video"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -25,7 +26,7 @@ const (
 
 func (i *Intake) cameraInput(v *state.View, row *wire.Ingestion) ingest.Input {
 	in := ingest.CameraInput{
-		CA: row.Camera.CA, Pinned: row.Camera.Node != "", FFmpeg: i.cfg.FFmpeg, HWAccel: i.cfg.HWAccel, DirectRead: i.cfg.DirectRead,
+		Trust: video.TrustOf(row.Camera), Pinned: row.Camera.Node != "", FFmpeg: i.cfg.FFmpeg, HWAccel: i.cfg.HWAccel, DirectRead: i.cfg.DirectRead,
 		FPS: row.FPS, Keyframes: row.Keyframes, Rotate: row.Rotate, Fit: row.Fit, Pixels: row.Pixels,
 	}
 	in.Address, _ = v.Camera(row.Source)

@@ -31,6 +31,10 @@ func cameraFindings(inputs []wire.IngestInput) (list []wire.Finding) {
 			f.Remedy = "Write user:password into a file, and give it to the camera."
 			f.Command = fmt.Sprintf("framedb camera update %s --login-file FILE", in.Source)
 		}
+		if in.Camera.Cause == video.CauseCertificate {
+			f.Remedy = "Save the camera's certificate or its authority in a PEM file, and give it to the camera."
+			f.Command = fmt.Sprintf("framedb camera update %s --ca-file FILE", in.Source)
+		}
 		list = append(list, f)
 	}
 	if len(list) > MaxListedSources {

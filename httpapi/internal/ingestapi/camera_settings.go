@@ -21,7 +21,11 @@ func applySettings(v *state.View, source wire.SourceID, spec *wire.IngestionSpec
 		}
 	}
 	setIfNamed(&spec.Camera.Node, in.Node)
+	if isSet(in.CA) || isSet(in.Insecure) {
+		spec.Camera.CA, spec.Camera.Insecure = "", false
+	}
 	setIfNamed(&spec.Camera.CA, in.CA)
+	setIfNamed(&spec.Camera.Insecure, in.Insecure)
 
 	if in.Record != "" || in.RecordKeep != nil || isSet(in.RecordOnly) || isSet(in.RecordURL) || isSet(in.RecordOffset) {
 		if err := recordIn(v, spec, in.Record); err != nil {

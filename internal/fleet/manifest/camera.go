@@ -34,7 +34,7 @@ func (in *ingestion) readCameraFile(dir string) error {
 	if err != nil {
 		return err
 	}
-	camera := wire.IngestCamera{Node: in.Camera.Node, CA: in.Camera.CA}
+	camera := wire.IngestCamera{Node: in.Camera.Node, CA: in.Camera.CA, Insecure: in.Camera.Insecure}
 	var recordURL string
 	camera.URL, text, _ = strings.Cut(text, "\n")
 	camera.Login, recordURL, _ = strings.Cut(text, "\n")
@@ -73,7 +73,7 @@ func (m *Manifest) CompareCameras(ctx context.Context, c *client.Client, d *Depl
 		case err != nil:
 			return err
 		case same:
-			in.Camera = &wire.IngestCamera{URL: old.URL, Node: in.Camera.Node, CA: in.Camera.CA}
+			in.Camera = &wire.IngestCamera{URL: old.URL, Node: in.Camera.Node, CA: in.Camera.CA, Insecure: in.Camera.Insecure}
 		}
 	}
 	return nil

@@ -33,7 +33,8 @@ func (fl *cameraFlags) add(cmd *cobra.Command, spec *wire.IngestionSpec) {
 func (fl *cameraFlags) addSettings(cmd *cobra.Command, spec *wire.IngestionSpec, prefix string) {
 	f := cmd.Flags()
 	f.StringVar(&fl.loginFile, prefix+"login-file", "", "a file with the camera's user:password")
-	f.StringVar(&fl.caFile, prefix+"ca-file", "", "verify the camera's certificate with the authorities in this PEM file (default: not verified)")
+	f.StringVar(&fl.caFile, prefix+"ca-file", "", "a PEM file with the camera's certificate or its authority (default: the system's authorities)")
+	f.BoolVar(&fl.camera.Insecure, prefix+"insecure", false, "accept any certificate, so that whoever can intercept the connection gets the login")
 	f.StringVar((*string)(&fl.camera.Node), prefix+"node", "", "the node that connects to the camera (default: the owner of the source's cluster)")
 	f.Float64Var(&spec.FPS, "fps", 0, "keep at most this many of the camera's frames per second (default: all)")
 	addPictureFlags(cmd, &spec.Keyframes, &spec.Rotate, &spec.Fit)
@@ -61,7 +62,7 @@ func (fl *cameraFlags) apply(cmd *cobra.Command, spec *wire.IngestionSpec) error
 			return command.Usagef(cmd, "--%s needs --record, the bucket that stores the recording", flag)
 		}
 	}
-	for _, flag := range []string{"camera-login-file", "camera-ca-file", "camera-node", "fps", "pixels", "keyframes", "rotate", "fit", "on-demand", "record-only", "record-url", "record-offset"} {
+	for _, flag := range []string{"camera-login-file", "camera-ca-file", "camera-insecure", "camera-node", "fps", "pixels", "keyframes", "rotate", "fit", "on-demand", "record-only", "record-url", "record-offset"} {
 		if given(flag) && !given("camera") {
 			return command.Usagef(cmd, "--%s needs --camera", flag)
 		}
@@ -121,7 +122,7 @@ func (fl *cameraFlags) readCA(cmd *cobra.Command, flag string) error {
 // cameraCell describes the camera of a spec, which must come from a response.
 func cameraCell(spec *wire.IngestionSpec) string {
 	return command.JoinSet(" ", spec.Camera.URL, command.IfSet(spec.Camera.Node, "on "+string(spec.Camera.Node)), command.IfSet(spec.FPS, fmt.Sprintf("at %v fps", spec.FPS)), command.IfSet(spec.Pixels, "as "+string(spec.Pixels)),
-		command.IfSet(spec.Keyframes, "keyframes"), command.IfSet(spec.Rotate, fmt.Sprintf("turned by %d", spec.Rotate)), command.IfSet(spec.Fit, "fit by "+string(spec.Fit)), command.IfSet(spec.Camera.CA, "verified"),
+		command.IfSet(spec.Keyframes, "keyframes"), command.IfSet(spec.Rotate, fmt.Sprintf("turned by %d", spec.Rotate)), command.IfSet(spec.Fit, "fit by "+string(spec.Fit)), command.IfSet(spec.Camera.Insecure, "not verified"),
 		command.IfSet(spec.OnDemand, "on demand"))
 }
 

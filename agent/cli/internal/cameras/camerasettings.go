@@ -60,6 +60,7 @@ func (fl *settingsFlags) named(cmd *cobra.Command, source string) (settings wire
 		URL:        fl.camera.URL,
 		Login:      ifGiven(cmd, "login-file", fl.camera.Login),
 		CA:         ifGiven(cmd, "ca-file", fl.camera.CA),
+		Insecure:   ifGiven(cmd, "insecure", fl.camera.Insecure),
 		Node:       ifGiven(cmd, "node", fl.camera.Node),
 		FPS:        ifGiven(cmd, "fps", fl.decoding.FPS),
 		Pixels:     fl.decoding.Pixels,
@@ -88,7 +89,7 @@ func ifGiven[T any](cmd *cobra.Command, flag string, value T) *T {
 // inSettingsFlag rewrites an error about a field of wire.AddCamera to name the flag.
 func inSettingsFlag(err error, urlFlag string) error {
 	return command.WithFlagName(err, map[string]string{
-		"url": urlFlag, "login": "--login-file", "ca": "--ca-file", "node": "--node", "node_tag": "--node-tag", "cluster": "--cluster",
+		"url": urlFlag, "login": "--login-file", "ca": "--ca-file", "insecure": "--insecure", "node": "--node", "node_tag": "--node-tag", "cluster": "--cluster",
 		"fps": "--fps", "pixels": "--pixels", "sizes": "--sizes", "keyframes": "--keyframes", "rotate": "--rotate", "fit": "--fit",
 		"record": "--record", "record_keep_ms": "--record-keep (in ms)", "record_only": "--record-only", "wait": "--wait", "on_demand": "--on-demand",
 		"record_url": "--record-url", "record_offset_ms": "--record-offset (in ms)",

@@ -161,7 +161,7 @@ func inFlag(err error) error {
 		"directory.pattern": "--directory-pattern", "directory.done": "--directory-done", "directory.subfolders": "--directory-subfolders",
 		"directory.format": "--format", "directory.delete": "--directory-delete",
 		"camera": "--camera", "camera.url": "--camera", "camera.login": "--camera-login-file", "camera.node": "--camera-node", "fps": "--fps", "pixels": "--pixels",
-		"camera.ca": "--camera-ca-file", "keyframes": "--keyframes", "rotate": "--rotate", "fit": "--fit", "on_demand": "--on-demand", "record.only": "--record-only",
+		"camera.ca": "--camera-ca-file", "camera.insecure": "--camera-insecure", "keyframes": "--keyframes", "rotate": "--rotate", "fit": "--fit", "on_demand": "--on-demand", "record.only": "--record-only",
 		"record": "--record", "record.instance": "--record", "record.keep_ms": "--record-keep (in ms)", "record.url": "--record-url", "record.offset_ms": "--record-offset (in ms)",
 	})
 }

@@ -55,6 +55,8 @@ class CameraCalls:
         `pixels`, the frames are raw pixels in shared memory if they fit. Repeating the call changes nothing.
         Frames that no consumer waits for are skipped, unless `on_demand` is False.
 
+        With TLS, `ca` is the camera's certificate or its authority in PEM. `insecure=True` accepts any certificate.
+
         `record_url` records another stream of the camera, such as its main stream. `record_offset` (seconds or a
         timedelta) says how much later than the decoded stream that one leaves the camera.
 
