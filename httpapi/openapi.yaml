@@ -4553,7 +4553,7 @@ components:
         origin: {type: string, description: "a directory's absolute path, or NAME:PREFIX for an S3 entry of the agents' setting origins", examples: [/mnt/nas/photos]}
         node: {type: string, description: "the node that has the directory; by default this agent's"}
         shared: {type: boolean, description: 'other nodes mount the directory at the same path, and read it themselves'}
-        exclude: {type: array, items: {type: string}, description: shell patterns of files and directories to leave out}
+        exclude: {type: array, items: {type: string}, description: shell patterns of files and directories to leave out; default those of the link that is replaced}
         no_default_excludes: {type: boolean, description: 'also shows what a NAS, Windows and macOS put among the files, such as @eaDir'}
         follow_symlinks: {type: array, items: {type: string}, description: absolute paths of directories; symbolic links that lead below them are followed}
     Link:

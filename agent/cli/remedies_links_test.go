@@ -104,6 +104,13 @@ func testRemedyOfADroppedPattern(fx remedyFixture) {
 	fx.follow(warning, "framedb bucket link")
 	slices.Reverse(spec.Exclude)
 	fx.wantLink("corpus", spec)
+
+	fx.output(command.ExitOK, "bucket", "link", "corpus/"+spec.Folder, spec.Origin, "--shared")
+	fx.wantLink("corpus", spec)
+
+	fx.output(command.ExitOK, "bucket", "link", "corpus/"+spec.Folder, spec.Origin, "--shared", "--exclude", "")
+	spec.Exclude = nil
+	fx.wantLink("corpus", spec)
 }
 
 func testRemedyOfALinkOfASet(fx remedyFixture) {

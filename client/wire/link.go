@@ -37,7 +37,8 @@ type LinkSpec struct {
 	Shared bool `json:"shared,omitempty"`
 	// Exclude leaves out the files and directories that match one of these shell patterns. A pattern
 	// with a slash is compared with the path below the origin, and any other with each name in it.
-	Exclude []string `json:"exclude,omitempty"`
+	// In a request, nil keeps the patterns of the link that is replaced, and an empty list drops them.
+	Exclude []string `json:"exclude,omitzero"`
 	// NoDefaultExcludes also shows what a NAS, Windows and macOS put among the files, such as @eaDir and Thumbs.db.
 	NoDefaultExcludes bool `json:"no_default_excludes,omitempty"`
 	// FollowSymlinks has absolute paths of directories. The link follows the symbolic links that lead below one

@@ -66,6 +66,12 @@ func errNoOrigins() error {
 // planLink completes and checks a link. members is empty if the bucket does not exist yet.
 func (s *Service) planLink(c *gin.Context, name wire.FrameDBID, members []*wire.PersistentInstance, spec wire.LinkSpec) (state.PutLink, error) {
 	spec.ApplyDefaults()
+	if spec.Exclude == nil {
+		spec.Exclude = formerExcludes(members, spec.Folder)
+	} else if len(spec.Exclude) == 0 {
+		spec.Exclude = nil
+	}
+
 	isSet := len(members) > 0 && members[0].ID != name
 	if _, _, isS3 := spec.S3(); !isS3 && !isSet {
 		spec.Node = cmp.Or(spec.Node, s.defaultNodeOfLink(members))
@@ -97,6 +103,20 @@ func (s *Service) planLink(c *gin.Context, name wire.FrameDBID, members []*wire.
 		}
 	}
 	return cmd, nil
+}
+
+// formerExcludes returns what any member's link of a folder excludes.
+func formerExcludes(members []*wire.PersistentInstance, folder string) (patterns []string) {
+	for _, member := range members {
+		for _, link := range member.Links {
+			for _, pattern := range link.Exclude {
+				if link.Folder == folder && !slices.Contains(patterns, pattern) {
+					patterns = append(patterns, pattern)
+				}
+			}
+		}
+	}
+	return patterns
 }
 
 // defaultNodeOfLink returns the node of this agent, whose user has typed the path. A member of a set

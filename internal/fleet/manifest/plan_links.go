@@ -28,6 +28,7 @@ func (p *planner) planLinks(prune bool) {
 		}
 
 		put := func(ctx context.Context, c *client.Client) error {
+			wanted.Exclude = append([]string{}, wanted.Exclude...) // nil would keep the former patterns
 			return errorOf(c.CreateLink(ctx, l.Bucket, wanted, 0))
 		}
 		if exists {

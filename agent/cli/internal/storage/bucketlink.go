@@ -36,8 +36,8 @@ The command creates the bucket if there is none, and waits for the first scan.
 ORIGIN is a directory below an entry of the agent's setting origins, or NAME:PREFIX
 for an S3 entry. An agent with --dev takes any directory from its own user.
 With the name of a set, each member links that path on its own node.
-Link the same folder again to change it. That replaces all its settings, so repeat
-the flags that should stay; framedb bucket list shows them.`,
+Link the same folder again to change it. Its patterns stay unless you give --exclude,
+and --exclude '' drops them. Repeat the other flags that should stay.`,
 		Example: "  framedb bucket link corpus/photos/ photos\n  framedb bucket link corpus/talks/ /mnt/nas/talks --shared --exclude '*.tmp'\n" +
 			"  framedb bucket link corpus/raw/ lake:2026/raw/",
 		RunE: a.Run(func(ctx context.Context, s *command.Session, args []string) (err error) {
@@ -51,6 +51,9 @@ the flags that should stay; framedb bucket list shows them.`,
 
 			if spec.Origin, err = originOf(args[1]); err != nil {
 				return err
+			}
+			if slices.Equal(spec.Exclude, []string{""}) {
+				spec.Exclude = []string{}
 			}
 			for i, dir := range spec.FollowSymlinks {
 				if dir == "" {

@@ -119,7 +119,7 @@ class LinkCalls:
         folder: str,
         origin: str | os.PathLike[str],
         *,
-        exclude: str | Iterable[str] = (),
+        exclude: str | Iterable[str] | None = None,
         default_excludes: bool = True,
         follow_symlinks: _Path | Iterable[_Path] = (),
         shared: bool = False,
@@ -130,8 +130,9 @@ class LinkCalls:
         """Show existing files as a read-only folder, without a copy. It replaces a link of the same folder.
 
         `origin` is a directory below an entry of the agent's setting `origins`, or "NAME:PREFIX" for an S3 entry. An
-        agent with --dev takes any directory from its own user. `exclude` has shell patterns. `node` has the directory,
-        by default the agent's. `shared` says that the other nodes mount it at the same path.
+        agent with --dev takes any directory from its own user. `node` has the directory, by default the agent's.
+        `shared` says that the other nodes mount it at the same path. `exclude` has shell patterns, by default those of
+        the link that is replaced.
 
         Without `default_excludes`, it also shows what a NAS, Windows and macOS put among the files, such as @eaDir.
         It follows the symbolic links that lead below a directory of `follow_symlinks`, which is checked as `origin` is.
@@ -143,9 +144,10 @@ class LinkCalls:
         objects or overlaps a link, and the errors of `scan_links`.
         """
         bucket, _, prefix = folder.partition("/")
-        patterns = [exclude] if isinstance(exclude, str) else list(exclude)
-        spec = {"folder": prefix, "origin": _origin(origin), "exclude": patterns, "shared": shared, "node": node}
+        spec: dict[str, Any] = {"folder": prefix, "origin": _origin(origin), "shared": shared, "node": node}
         spec |= {"follow_symlinks": _directories(follow_symlinks), "no_default_excludes": not default_excludes}
+        if exclude is not None:
+            spec["exclude"] = [exclude] if isinstance(exclude, str) else list(exclude)
 
         target, query = path("buckets", bucket, "links"), {"wait": f"{round(wait * 1000)}ms"}
         created = self._client.request("POST", target, json_body=spec, query=query, wait=wait).json()["links"]
