@@ -141,7 +141,7 @@ func endpoints() []endpoint {
 			"retention":{"age_ms":1000,"bytes":1000000,"frames":100},"queue":{"kind":"stream","cluster":"alpha","key":"q","group":"g"},"directory":{"node":"n1","path":"/in","pattern":"*.jpg","done":"/done"}}`, nil, 200},
 		{"POST", "/v1/ingestions/:source/compare", "/v1/ingestions/cam-1/compare", `{"url":"rtsp://127.0.0.1:9/main","login":"u:p"}`, []string{"url"}, 0},
 		{method: "DELETE", route: "/v1/ingestions/:source", path: "/v1/ingestions/cam-1", status: 200},
-		{"PUT", "/v1/ingestions/:source/record", "/v1/ingestions/cam-1/record", `{"instance":"disk-1","keep_ms":1000}`, nil, 200},
+		{"PUT", "/v1/ingestions/:source/record", "/v1/ingestions/door/record", `{"instance":"disk-1","keep_ms":1000}`, nil, 200},
 		{method: "DELETE", route: "/v1/ingestions/:source/record", path: "/v1/ingestions/cam-1/record", status: 200},
 
 		{method: "GET", route: "/v1/cameras", path: "/v1/cameras", status: 200},

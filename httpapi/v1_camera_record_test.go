@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/raftstore/state"
 )
 
 const gateWithMainStream = `{"url":"rtsp://127.0.0.1:9/sub","record":"disk-1","record_url":"rtsp://u:secret@127.0.0.1:9/secret","record_offset_ms":200}`
@@ -84,4 +85,19 @@ func TestRecordURLIsComparedApartFromCamerasURL(t *testing.T) {
 			t.Errorf("%s: got %s, want same: %t", body, r.body, want)
 		}
 	}
+}
+
+func TestRecordingOfFramesNeedsGroups(t *testing.T) {
+	t.Parallel()
+	a := newAPI(t).populate()
+
+	before := a.store.tables(t)
+	a.do("PUT", "/v1/ingestions/cam-1/record", `{"instance":"disk-1"}`).refused(t, wire.CodeConflict, "")
+	a.do("PUT", "/v1/ingestions/cam-2", `{"record":{"instance":"disk-1"}}`).refused(t, wire.CodeConflict, "")
+	if a.store.tables(t) != before {
+		t.Error("got a changed store, want none after a refusal")
+	}
+
+	a.store.must(t, state.CreateMapping{Source: "gate", NodeTag: "node-1", Metadata: []byte(`{"groups":true}`)})
+	a.do("PUT", "/v1/ingestions/gate/record", `{"instance":"disk-1"}`).want(t, 200)
 }

@@ -98,7 +98,8 @@ func testRemediesOfSources(fx remedyFixture) {
 		fx.run("source map door --sizes 8x8 --cluster "+string(name), command.ExitOK)
 	}
 
-	fx.follow(fx.output(command.ExitOK, "ingestion", "set", "door", "--record", "corpus", "--ttl", "1m"), "framedb source metadata")
+	fx.follow(fx.refusal("ingestion set door --record corpus --ttl 1m"), "framedb source metadata")
+	fx.run("ingestion set door --record corpus --ttl 1m", command.ExitOK)
 	fx.run("source metadata door --node-tag node-1", command.ExitOK, `"groups":true`, "8x8")
 
 	fx.run("recording stop door", command.ExitOK)

@@ -63,7 +63,7 @@ func (c *Camera) deliver(conn *connection) error {
 			f.Release()
 		}
 		f.Missed += int(conn.in.missed.Swap(0))
-		f.Index, f.FromJPEG, f.Fallback = c.delivered, conn.in.stills, c.fallback
+		f.Index, f.FromJPEG, f.Fallback = c.delivered, conn.in.stills || conn.in.isMJPEG, c.fallback
 		f.First, conn.hasDelivered = !conn.hasDelivered, true
 		c.delivered++
 		c.Deliver(f, conn.frames.size)

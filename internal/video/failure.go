@@ -35,6 +35,9 @@ func unsupported(format string, args ...any) *Failure {
 	return &Failure{CauseUnsupported, fmt.Sprintf(format, args...)}
 }
 
+// UnrecordableJPEG explains why a camera is not recorded.
+const UnrecordableJPEG = "it sends MJPEG over RTSP, which cannot be recorded: set it to H.264 or H.265"
+
 const checkLogin = "check the user and the password"
 
 var (

@@ -27,6 +27,9 @@ type feed struct {
 	// isAdmitted says that the camera has already accepted the URL and the login.
 	isAdmitted bool
 
+	// isMJPEG says that an RTSP camera describes its video as JPEGs, which MPEG-TS cannot hold.
+	isMJPEG bool
+
 	// stills says that the camera sends JPEGs. pump selects them by FPS, and stamps their arrival.
 	stills bool
 	began  time.Time     // from which that stamp counts

@@ -22,6 +22,15 @@ import (
 // digestAlgorithm finds the algorithm in a challenge.
 var digestAlgorithm = regexp.MustCompile(`(?i)algorithm="?(SHA[\w-]{0,20})`)
 
+// firstVideo finds the payload type of the first video in a session description.
+var firstVideo = regexp.MustCompile(`(?m)^m=video \S+ \S+ (\d+)`)
+
+// describesMJPEG reports whether the first video has the payload type that RFC 3551 gives to JPEG.
+func describesMJPEG(sdp []byte) bool {
+	found := firstVideo.FindSubmatch(sdp)
+	return found != nil && string(found[1]) == "26"
+}
+
 // describe sends the requests of RTSP that ffmpeg will begin with. ffmpeg would follow any
 // redirect with the login, and does not say what a camera has asked for. If an answer is unclear,
 // ffmpeg decides.
@@ -103,7 +112,8 @@ func (s *rtspSession) send(method string) (status int, header http.Header) {
 	_, _ = fmt.Sscanf(line, "%s %d", new(string), &status) // or it stays 0
 	fields, _ := response.ReadMIMEHeader()                 // what it has read will do
 	length, _ := strconv.Atoi(fields.Get("Content-Length"))
-	_, _ = s.responses.Discard(length) // the next read fails too
+	body, _ := io.ReadAll(io.LimitReader(s.responses, int64(length))) // the next read fails too
+	s.in.isMJPEG = describesMJPEG(body)
 	return status, http.Header(fields)
 }
 

@@ -24,6 +24,10 @@ func (c *Camera) openStream(ctx context.Context) (*feed, error) {
 			return nil, err
 		}
 	}
+	if in.isMJPEG && c.RecordOnly {
+		return nil, unsupported(UnrecordableJPEG)
+	}
+
 	relay := func() error { return nil }
 	if !c.Trust.Insecure && a.Scheme != plain {
 		var err error

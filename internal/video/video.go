@@ -75,7 +75,7 @@ type Frame struct {
 	Effort Effort
 	// First says that a Camera has delivered no earlier frame on this connection.
 	First bool
-	// FromJPEG says that a Camera got the frame as a JPEG over HTTP.
+	// FromJPEG says that a Camera got the frame as a JPEG.
 	FromJPEG bool
 	// Fallback is why a Camera has given up Options.DirectRead, or nil.
 	Fallback error

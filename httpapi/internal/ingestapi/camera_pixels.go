@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"strings"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/control"
@@ -54,7 +55,7 @@ func (r *cameraChange) switchToRaw(camera *wire.Camera) (row wire.Ingestion, rea
 	switch {
 	case camera.Status.State != wire.CameraStreaming:
 		return row, unknownSize, nil
-	case camera.Status.SendsJPEG:
+	case camera.Status.SendsJPEG && strings.HasPrefix(camera.Camera.URL, "http"):
 		return row, "the camera sends JPEGs", nil
 	}
 

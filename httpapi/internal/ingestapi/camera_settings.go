@@ -100,7 +100,7 @@ func applyAddress(camera *wire.IngestCamera, stored wire.CameraAddress, in *wire
 // inCameraField rewrites an error to name a field of wire.CameraSettings.
 func inCameraField(err error) error {
 	return renameField(err, map[string]string{
-		"camera.url": "url", "camera.login": "login", "camera.ca": "ca", "camera.node": "node",
+		"camera.url": "url", "camera.login": "login", "camera.ca": "ca", "camera.insecure": "insecure", "camera.node": "node",
 		"record.instance": "record", "record.keep_ms": "record_keep_ms", "record.only": "record_only",
 		"record.url": "record_url", "record.offset_ms": "record_offset_ms",
 	})

@@ -48,6 +48,7 @@ func (s *Service) changeCamera(c *gin.Context, status int, change func(*cameraCh
 	camera, err := change(r)
 	if err == nil {
 		camera = r.awaitRecording(camera)
+		err = checkCodec(&camera)
 	}
 	camera.Notes = r.notes
 	return web.Reply{Status: status, Body: camera}, inCameraField(err)

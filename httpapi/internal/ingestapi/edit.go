@@ -76,6 +76,10 @@ func (s *Service) storeEdited(c *gin.Context, attempt editAttempt, v *state.View
 	if err := web.FirstError(row.Validate(), checkTarget(v, row.Target), placement.CheckRoom(v, row.Source, &row.IngestionSpec)); err != nil {
 		return wire.Ingestion{}, err
 	}
+	if err := checkGroups(v, row.Source, &row.IngestionSpec); err != nil {
+		return wire.Ingestion{}, err
+	}
+
 	cmd := state.PutIngestion{Source: row.Source, Spec: row.IngestionSpec, ModifyIndex: &row.ModifyIndex}
 	return control.ProposeRowAs[wire.Ingestion](s.cfg.Control, c, attempt, cmd)
 }

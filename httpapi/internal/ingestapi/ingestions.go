@@ -49,7 +49,7 @@ func (s *Service) PutIngestion(c *gin.Context, in *wire.IngestionSpec) (web.Repl
 	if err := s.checkFormat(source, in.Directory); err != nil {
 		return web.Reply{}, err
 	}
-	if err := s.checkDeletion(c, source, in); err != nil {
+	if err := s.checkAgainstStored(c, source, in); err != nil {
 		return web.Reply{}, err
 	}
 	if err := placement.CheckRoom(s.cfg.Store.View(), source, in); err != nil {
@@ -63,9 +63,12 @@ func (s *Service) PutIngestion(c *gin.Context, in *wire.IngestionSpec) (web.Repl
 	return web.Reply{Body: row}, err
 }
 
-// checkDeletion refuses only after this agent has caught up, because the stored settings may allow it.
-func (s *Service) checkDeletion(c *gin.Context, source wire.SourceID, in *wire.IngestionSpec) error {
+// checkAgainstStored refuses only after this agent has caught up, because the stored settings may allow the request.
+func (s *Service) checkAgainstStored(c *gin.Context, source wire.SourceID, in *wire.IngestionSpec) error {
 	check := func(v *state.View) error {
+		if err := checkGroups(v, source, in); err != nil {
+			return err
+		}
 		if stored, found := v.Ingestion(source); found {
 			return in.CheckDeletion(&stored.IngestionSpec)
 		}

@@ -2,12 +2,15 @@ package ingestapi
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/gin-gonic/gin"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/video"
+	"github.com/framedb/framedb/internal/video/recording"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -23,7 +26,13 @@ func (s *Service) StartRecording(c *gin.Context, in *wire.StartRecording) (web.R
 			return err
 		}
 		spec.Record.Keep = cmp.Or(in.Keep, spec.Record.Keep)
-		return nil
+		if spec.Camera == nil {
+			return nil
+		}
+
+		row := &wire.Ingestion{Source: source, IngestionSpec: *spec}
+		camera := describeCamera(v, row, s.askAgent(c, v.CameraNode(row), source))
+		return checkCodec(&camera)
 	})
 	return web.Reply{Body: row}, renameField(err, map[string]string{"record.instance": "instance", "record.keep_ms": "keep_ms"})
 }
@@ -47,6 +56,31 @@ func recordIn(v *state.View, spec *wire.IngestionSpec, instance wire.FrameDBID) 
 	spec.Record = cmp.Or(spec.Record, &wire.IngestRecord{})
 	spec.Record.Instance = instance
 	return nil
+}
+
+// checkGroups refuses a new recording of frames that its group would never get. A source that is not
+// mapped yet may still get groups, and a camera may send video.
+func checkGroups(v *state.View, source wire.SourceID, spec *wire.IngestionSpec) error {
+	stored, found := v.Ingestion(source)
+	wasRecorded := found && stored.Record != nil
+	if spec.Record == nil || spec.Camera != nil || wasRecorded {
+		return nil
+	}
+
+	mappings := v.MappingsOf(source)
+	if len(mappings) == 0 || slices.ContainsFunc(mappings, func(m *wire.Mapping) bool { return wire.HasGroups(m.Metadata) }) {
+		return nil
+	}
+	return wire.Errorf(wire.CodeConflict, "source %q has no consumer groups, which a recording needs: framedb source metadata %[1]s --node-tag %s --groups",
+		source, mappings[0].NodeTag)
+}
+
+// checkCodec refuses the recording of MJPEG that only ffmpeg sees. Over HTTP, JPEGs are recorded as frames.
+func checkCodec(camera *wire.Camera) error {
+	if camera.Record == nil || camera.Record.URL != "" || !camera.Status.SendsJPEG || recording.ByGroup(&camera.IngestionSpec) {
+		return nil
+	}
+	return wire.Errorf(wire.CodeConflict, "the camera of %s streams, but %s", camera.Source, video.UnrecordableJPEG)
 }
 
 // StopRecording ends a source's recording, and keeps its other settings.

@@ -3,6 +3,8 @@ package videotest
 import (
 	"bytes"
 	"cmp"
+	"image"
+	"image/jpeg"
 	"net"
 	"os"
 	"slices"
@@ -73,6 +75,7 @@ type picture struct {
 // Quirks are the ways in which a Camera differs from the usual one.
 type Quirks struct {
 	H265    bool
+	MJPEG   bool // of one black picture
 	BFrames BFrames
 	// JoinsAt, if it is not nil, makes each session begin that many pictures after a keyframe. It may be negative.
 	JoinsAt *int
@@ -170,6 +173,12 @@ func (c *Camera) Switch(s Spec) {
 // encode returns the pictures of a video.
 func (c *Camera) encode(s Spec) (pictures []picture) {
 	c.t.Helper()
+	if c.quirks.MJPEG {
+		var still bytes.Buffer
+		c.check(jpeg.Encode(&still, image.NewRGBA(image.Rect(0, 0, 64, 48)), nil))
+		return []picture{{units: [][]byte{still.Bytes()}, isKeyframe: true}}
+	}
+
 	s.Name, s.Frames = "camera.h264", cmp.Or(s.Frames, 60*s.rate())
 	s.Args = append(c.quirks.BFrames.args(c.quirks.H265), s.Args...)
 	if c.quirks.H265 {
@@ -200,6 +209,13 @@ type encodeFunc func(units [][]byte) ([]*rtp.Packet, error)
 
 // format returns the format of the pictures, whose first has the parameter sets.
 func (c *Camera) format() (format.Format, encodeFunc) {
+	if c.quirks.MJPEG {
+		mjpeg := &format.MJPEG{}
+		encoder, err := mjpeg.CreateEncoder()
+		c.check(err)
+		return mjpeg, func(units [][]byte) ([]*rtp.Packet, error) { return encoder.Encode(units[0]) }
+	}
+
 	sets := c.pictures[0].units
 	if c.quirks.H265 {
 		h265 := &format.H265{PayloadTyp: 96, VPS: sets[0], SPS: sets[1], PPS: sets[2]}
