@@ -223,7 +223,7 @@ func testJobTimeout(fx jobFixture) {
 
 	fx.run("job run corpus/slow/ slow --object-timeout 200ms -- sh -c exec 2>&-; "+fmt.Sprintf(hangingScript, pids), 1, "timeout of 200ms")
 	fx.awaitGone(pids)
-	fx.run("job results corpus slow", 0, "^$")
+	fx.run("job results corpus slow", 0, `^warning: [^\n]* have failed \(1\)[^\n]*\n$`)
 }
 
 func testJobInterrupt(fx jobFixture) {

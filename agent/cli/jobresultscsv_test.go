@@ -15,7 +15,7 @@ func testJobCSV(fx jobFixture) {
 
 	want := "key,label,box,text\r\ncsv/=a,'=1+1,\"{\"\"xmin\"\":-1}\",\r\ncsv/=a,\x1b[2J,,\r\ncsv/b,,," + long + "\r\n"
 	const warning = "warning: an apostrophe keeps spreadsheets from computing 1 cell: for a program, give --escape-formulas=false\n" +
-		"warning: the CSV lacks objects that are left or have failed (1): see framedb --addr "
+		"warning: the results lack objects that are left or have failed (1): see framedb --addr "
 	for _, target := range []string{"corpus", "corpus/csv", "corpus/csv/"} {
 		if got, code := fx.execute(fx.Context(), "job results -o csv "+target+" csv"); code != 0 || !strings.HasPrefix(got, want+warning) {
 			fx.Errorf("%s: got %.200q and the exit code %d, want %.200q and a warning", target, got, code, want)
@@ -46,10 +46,17 @@ func testJobCSV(fx jobFixture) {
 	fx.run("job status corpus csv -o csv", 2, "give table or json")
 
 	fx.run("job run corpus/csv/ some --include =* --include empty --content-type application/json -- grep .", 1)
-	fx.run("job results corpus some -o csv --include empty --include =*", 0, "the CSV lacks")
+	fx.run("job results corpus some -o csv --include empty --include =*", 0, "the results lack")
 	for _, narrower := range []string{"--include =*", "--exclude empty"} {
-		fx.run("job results corpus some -o csv "+narrower, 0, "!the CSV lacks")
+		fx.run("job results corpus some -o csv "+narrower, 0, "!the results lack")
 	}
+
+	fx.put("corpus/csv/=new", "{}")
+	for _, format := range []string{"json", "csv"} {
+		fx.run("job results corpus some -o "+format, 4, "csv/=a", `unfinished, so the results lack objects \(1\)`)
+		fx.run("job results corpus some --partial -o "+format, 0, "csv/=a", `left or have failed \(2\)`)
+	}
+	fx.run("job results corpus some --include =a", 0, "!lack")
 
 	fx.run("job run corpus/csv/ notjson --include =* --content-type application/json -- echo {", 0)
 	fx.run("job results corpus notjson -o csv", 2, `"csv/=a" cannot be written as CSV: it is not JSON`, "!key")
@@ -58,7 +65,7 @@ func testJobCSV(fx jobFixture) {
 	}
 
 	fx.answers = "\n"
-	fx.run("job results corpus csv -o csv --include =* --escape-formulas=false", 0, `\ncsv/=a,\\x1b\[2J,\n$`, "!\x1b")
+	fx.run("job results corpus csv -o csv --include =a --escape-formulas=false", 0, `\ncsv/=a,\\x1b\[2J,\n$`, "!\x1b")
 }
 
 func (fx jobFixture) getResults(job, query string) (*http.Response, string) {

@@ -16,7 +16,7 @@ func testJobSteps(fx jobFixture) {
 	const lack = `earlier steps have no result for 1 object \(1 left, 0 failed\): see framedb .*job status corpus kinds`
 	fx.run(copied, 0, `copied +1 +0 +0 +1`, lack)
 	fx.run("job status corpus copied", 0, "earlier steps lack 1", lack)
-	fx.run("job results corpus copied", 0, `\{"key":"results/plain/results/kinds/doses/a","value":"5"\}`)
+	fx.run("job results corpus copied", 4, `\{"key":"results/plain/results/kinds/doses/a","value":"5"\}`, "is unfinished")
 
 	fx.run("job run corpus bad --after kinds --source -- cat", 2, `--source: give the command an argument \{source\}`)
 	fx.run("job run corpus bad --after a/b -- cat", 2, "--after: ")

@@ -18,6 +18,15 @@ BUCKET = "jobs"
 _numbers = itertools.count(1)
 
 
+def results_so_far(job: framedb.Job, **options: Any) -> Iterator[Any]:
+    """Yield the whole results, also of an unfinished job. `partial` would add those of unfinished objects."""
+    try:
+        yield from job.results(**options)
+    except framedb.ConflictError as e:
+        if "is unfinished" not in str(e):
+            raise
+
+
 class Folder:
     """Its `job` has the folder's name."""
 
@@ -39,7 +48,7 @@ class Folder:
         return texts
 
     def results(self) -> dict[str, Any]:
-        return {key.removeprefix(f"{self.name}/"): value for key, value in self.job.results()}
+        return {key.removeprefix(f"{self.name}/"): value for key, value in results_so_far(self.job)}
 
     def delete_saved_answers(self) -> None:
         """Leave only the results, as `prune` did up to data format 11."""

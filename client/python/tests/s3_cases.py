@@ -23,6 +23,7 @@ import pytest
 import videos
 from agents import eventually, program
 from boto3.s3.transfer import TransferConfig
+from jobs import results_so_far
 from s3_servers import ACCESS, REGION, ROLE, SECRET, STS, Lake, agent_as_lake, minio, named_agent
 
 import framedb
@@ -231,7 +232,7 @@ def test_url_with_checkpoints_is_read_on_a_temporary_agent_and_without_credentia
     db.job(url, "words").sample()
     eventually(lambda: not lenders(), "a child has outlived its job")
     shell()
-    assert dict(db.job(url, "words", checkpoint_dir=root).results()) == WORDS
+    assert dict(results_so_far(db.job(url, "words", checkpoint_dir=root))) == WORDS
 
 
 def test_url_shares_its_checkpoints_with_another_prefix(

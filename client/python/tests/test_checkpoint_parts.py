@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 from agents import Agent, eventually
-from jobs import Folder
+from jobs import Folder, results_so_far
 from test_checkpoint_dir import calls_of, forget
 from videos import make
 
@@ -61,7 +61,7 @@ class Project:
     def run(self, **options: Any) -> list[int]:
         job = self.job(**options)
         self.restored = job.run(self.ask).restored
-        return [(line.get("value") or line["meta"])["call"] for _, lines in job.results() for line in lines]
+        return [(line.get("value") or line["meta"])["call"] for _, lines in results_so_far(job) for line in lines]
 
     def run_elsewhere(self, **options: Any) -> list[int]:
         forget(self.job())
@@ -255,7 +255,7 @@ def test_redo_of_parts_is_not_undone_by_an_agent(any_parts: Project, value: Any,
     assert calls_of(job, lambda _: value) == 0
     hidden.rename(cancellation)
 
-    assert (list(job.results()), calls_of(job, lambda _: value), len(list(job.results()))) == ([], 3, 1)
+    assert (list(results_so_far(job)), calls_of(job, lambda _: value), len(list(job.results()))) == ([], 3, 1)
     forget(job)
     assert calls_of(job, lambda _: value) == 0
 

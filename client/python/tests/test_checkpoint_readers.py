@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 from agents import Agent
-from jobs import Folder
+from jobs import Folder, results_so_far
 from numbered import Numbered, answer, number
 from test_checkpoint_dir import calls_of, forget, text
 
@@ -28,7 +28,7 @@ def handle(db: framedb.FrameDB, folder: Folder, tmp_path: Path) -> Handle:
 
 
 def values(job: framedb.Job, **options: Any) -> list[Any]:
-    return [value for _, value in job.results(**options)]
+    return [value for _, value in results_so_far(job, **options)]
 
 
 @pytest.mark.parametrize("inputs", ["files", "rows", "frames"], indirect=True)
@@ -43,11 +43,12 @@ def test_reader_restores_whole_and_partial_results(inputs: Numbered, handle: Han
     assert inputs.answers() == [0, 1, 2]
     assert (inputs.job.status().failed, calls_of(inputs.job, answer)) == (0, 3)
 
-    whole = list(inputs.job.results())
+    whole = list(results_so_far(inputs.job))
     forget(inputs.job)
     for key, _ in whole[0], whole[-1]:
         inputs.folder.objects.delete(key)
-    assert (list(inputs.job.results()), list(inputs.job.results(missing_inputs=True))) == (whole[1:-1], whole)
+    assert list(results_so_far(inputs.job)) == whole[1:-1]
+    assert list(results_so_far(inputs.job, missing_inputs=True)) == whole
 
 
 def test_reader_restores_a_chain_step_by_step(db: framedb.FrameDB, folder: Folder, handle: Handle) -> None:
@@ -59,7 +60,7 @@ def test_reader_restores_a_chain_step_by_step(db: framedb.FrameDB, folder: Folde
 
     forget(step, handle())
     folder.objects.delete(f"{folder.name}/001")
-    assert (values(step), list(step.results(missing_inputs=True))) == (["000000", "002002"], whole)
+    assert (values(step), list(results_so_far(step, missing_inputs=True))) == (["000000", "002002"], whole)
 
 
 def test_reader_changes_no_version(folder: Folder, handle: Handle) -> None:
@@ -184,7 +185,7 @@ def test_reader_after_a_trial_restores_the_rows_beside_a_redone_one(folder: Fold
     job = handle(rows=True)
     job.run(dict, limit=2)
 
-    job.redo([(key, 0) for key, _ in job.results()])
+    job.redo([(key, 0) for key, _ in results_so_far(job)])
     assert job.table(partial=True).num_rows == 1
 
 

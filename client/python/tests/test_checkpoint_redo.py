@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 from agents import eventually
+from jobs import results_so_far
 from numbered import Numbered, answer
 from test_checkpoint_dir import calls_of, forget
 
@@ -34,7 +35,7 @@ def handle(db: framedb.FrameDB, inputs: Numbered, root: Path) -> Handle:
 
 
 def keys_of(job: framedb.Job, **options: Any) -> list[str]:
-    return [key for key, _ in job.results(**options)]
+    return [key for key, _ in results_so_far(job, **options)]
 
 
 def test_redo_and_remove_refuse_a_directory_that_is_missing(handle: Handle, root: Path) -> None:

@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 from agents import Agent, eventually, program
+from jobs import results_so_far
 from numbered import RefusedError
 
 import framedb
@@ -249,7 +250,7 @@ def test_directory_is_scanned_for_its_readers(caplog: pytest.LogCaptureFixture) 
 
         assert job.table(missing_inputs=True)["key"].to_pylist() == ["b", "c"]
         assert "missing_inputs" not in caplog.text
-        assert dict(reader.results()) == {"c": "cat"}
+        assert dict(results_so_far(reader)) == {"c": "cat"}
         assert "(1): missing_inputs=True" in caplog.text
 
         for name in "ac":
@@ -308,7 +309,7 @@ def test_directory_names_the_files_that_its_function_changes(caplog: pytest.LogC
         job = db.job("./pets", "kinds")
         with pytest.raises(framedb.JobFailedError, match="halved: its file has changed during its call"):
             job.run(meddle)
-        assert dict(job.results()) == {"a": "12345678", "edited": "before its call", "mask": "new"}
+        assert dict(results_so_far(job)) == {"a": "12345678", "edited": "before its call", "mask": "new"}
 
     assert Path("pets/halved").read_text() == "1234"
     assert 'vanished during the run: "moved".' in caplog.text
@@ -334,4 +335,4 @@ def test_directory_repeats_no_failed_batch_for_a_file_that_it_has_changed(error:
         job = db.job("./pets", "kinds")
         with pytest.raises(framedb.JobFailedError, match="a: its file has changed during its call"):
             job.run(halve, batch=4)
-        assert (Path("pets/a").read_text(), list(dict(job.results()))) == ("1234", list("bcd"))
+        assert (Path("pets/a").read_text(), list(dict(results_so_far(job)))) == ("1234", list("bcd"))

@@ -32,6 +32,15 @@ def test_job_processes_only_what_has_no_result(folder: Folder) -> None:
     assert list(job.results()) == [(f"{folder.name}/{k}", v) for k, v in [("a", "ONE"), ("b", "changed"), ("c", "new")]]
 
 
+def test_results_of_an_unfinished_job_need_partial(folder: Folder) -> None:
+    folder.fill(2)
+    folder.job.run(lambda item: 1, limit=1)
+
+    with pytest.raises(framedb.ConflictError, match=r"unfinished.*\(1\)"):
+        dict(folder.job.results())
+    assert len(dict(folder.job.results(partial=True))) == 1
+
+
 def test_job_version_supersedes_and_goes_back(db: framedb.FrameDB, folder: Folder) -> None:
     folder.put({"a.txt": b"", "b.png": b""})
     first, second = (db.job(folder.path, folder.name, version=n, include="*.txt") for n in (1, 2))
@@ -210,7 +219,7 @@ def test_table_warns_of_objects_without_a_result(folder: Folder, caplog: pytest.
 
     folder.put({"late": b""})
     assert len(folder.job.table()) == 2
-    assert "lacks objects that are left or have failed (1)" in caplog.text
+    assert "lack objects that are left or have failed (1)" in caplog.text
 
 
 def test_table_of_an_unfinished_job_needs_partial(db: framedb.FrameDB, folder: Folder, tmp_path: Path) -> None:

@@ -14,6 +14,7 @@ from unittest import mock
 import pandas as pd
 import pytest
 from agents import Agent
+from jobs import results_so_far
 from test_checkpoint_dir import forget
 
 import framedb
@@ -29,7 +30,7 @@ def write(*names: str, text: str = "") -> None:
 
 
 def keys(job: framedb.Job, **options: Any) -> list[str]:
-    return [key for key, _ in job.results(**options)]
+    return [key for key, _ in results_so_far(job, **options)]
 
 
 @pytest.fixture

@@ -19,7 +19,7 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 import pytest
 from agents import Agent, eventually
-from jobs import Folder
+from jobs import Folder, results_so_far
 
 import framedb
 from framedb._jobs.answers import source_identity
@@ -521,7 +521,7 @@ def test_rows_are_saved_while_a_call_lasts(folder: Folder, job: framedb.RowJob) 
     """)
     eventually(lambda: parts_of(folder), "nothing is saved")
     worker.kill()
-    assert (list(folder.job.results()), calls_of(job)) == ([], [2])
+    assert (list(results_so_far(folder.job)), calls_of(job)) == ([], [2])
 
 
 def test_rows_are_refused_with_what_they_do_not_fit(db: framedb.FrameDB, folder: Folder, job: framedb.RowJob) -> None:

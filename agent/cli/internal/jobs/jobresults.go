@@ -31,7 +31,8 @@ the rows that a function has yielded, have both: their "value" is a list.
 
 A directory is scanned first. Results of deleted or changed inputs and of other
 versions are left out. For a set of buckets, "bucket" names the member. The output is
-JSON also with -o table.
+JSON also with -o table. If objects are left, the command prints the results so far,
+and exits with 4.
 
 With -o csv, each field of a JSON object is a column, a list of objects gives a row for
 each, and other nested values are JSON in their cell. A text that a spreadsheet would
@@ -54,6 +55,7 @@ type jobResultLine struct {
 type resultsFlags struct {
 	client.JobResultsOptions
 	escapeFormulas bool
+	partial        bool
 }
 
 func jobResults(a *command.App) *cobra.Command {
@@ -79,6 +81,7 @@ func jobResults(a *command.App) *cobra.Command {
 	f.StringArrayVar(&selection.Include, "include", nil, "print only the results of inputs whose names match this pattern; may be repeated")
 	f.StringArrayVar(&selection.Exclude, "exclude", nil, "leave out the inputs whose names match this pattern; may be repeated")
 	f.BoolVar(&flags.MissingInputs, "missing-inputs", false, "also print the results whose inputs are gone")
+	f.BoolVar(&flags.partial, "partial", false, "succeed although the job is unfinished")
 	f.BoolVar(&flags.escapeFormulas, "escape-formulas", true, "in CSV, put an apostrophe before a text that a spreadsheet would compute")
 	f.VarP(resultsFormat{&a.Output}, "output", "o", "output format: json or csv")
 	f.Lookup("output").DefValue = string(command.FormatJSON)
@@ -119,43 +122,65 @@ func printJobResults(ctx context.Context, s *command.Session, args []string, fla
 		return err
 	}
 
-	noteOutputAmongInputs(ctx, s, job, target)
+	isOutputAnInput := noteOutputAmongInputs(ctx, s, job, target)
 	if end.ScanError != "" {
 		s.Note("warning: the scan has failed, so the results are for the files as last seen: %s", command.Printable(end.ScanError))
 	}
 	if end.MissingInputs > 0 && !flags.MissingInputs {
 		s.Note("warning: results whose files are gone are left out (%d): --missing-inputs includes them", end.MissingInputs)
 	}
-	if s.Output != formatCSV {
-		return nil
+
+	if status, err = job.Status(ctx); err != nil { // after the reader's scan
+		return err
+	}
+	left, failed := missingResults(flags.Selection, status, end)
+	if isOutputAnInput {
+		left = max(left-1, 0)
 	}
 
-	status, err = job.Status(ctx) // after the reader's scan
-	if err == nil && coversLastRun(flags.Selection, status) {
-		noteMissingResults(s, status, where)
+	see := s.CommandLine() + " job status " + command.Printable(shell.Join(where, string(status.Name)))
+	if left > 0 && !flags.partial && status.Folder != "recordings/" { // a live camera always has a new segment
+		return wire.Errorf(wire.CodeConflict, "job %s is unfinished, so the results lack objects (%d): run it to its end, or give --partial; see %s",
+			status.Name, left, see)
 	}
-	if err == nil && status.Files != target.Files && end.Left > 0 { // the status has not counted the other files
-		s.Note("warning: the CSV lacks files without a result (%d), and the last run has taken only %q", end.Left, status.Files)
+	if left+failed > 0 {
+		s.Note("warning: the results lack objects that are left or have failed (%d): see %s", left+failed, see)
 	}
-	return err
+	if status.Files != target.Files && end.Left > 0 { // the status has not counted the other files
+		s.Note("warning: the results lack files without a result (%d), and the last run has taken only %q", end.Left, status.Files)
+	}
+	return nil
 }
 
-// noteOutputAmongInputs warns if the shell has sent the output to a file that the next run would process.
-func noteOutputAmongInputs(ctx context.Context, s *command.Session, job *client.Job, target command.JobTarget) {
+// missingResults counts the objects that the last run has selected too, and that have no result.
+func missingResults(selection wire.JobSelection, status wire.Job, end wire.JobProgress) (left, failed int64) {
+	left, failed = status.Left, status.Failed
+	if !coversLastRun(selection, status) {
+		// The reader counts its own selection, but takes failed objects for left ones.
+		left, failed = min(left, max(end.Left-failed, 0)), 0
+	}
+	return left + status.EarlierLeft, failed + status.EarlierFailed
+}
+
+// noteOutputAmongInputs warns and returns true if the shell has sent the output to a file that the next run would process.
+func noteOutputAmongInputs(ctx context.Context, s *command.Session, job *client.Job, target command.JobTarget) bool {
 	out, isFile := s.Out.(*os.File)
 	if !isFile || target.Path == "" {
-		return
+		return false
 	}
 
 	path, _ := os.Readlink(fmt.Sprintf("/proc/self/fd/%d", out.Fd())) // only Linux has it
 	name, isBelow := strings.CutPrefix(path, target.Path+"/")
 	if !isBelow {
-		return
+		return false
 	}
-	if isInput, _ := job.SelectsFile(ctx, name); isInput { // the results are complete in any case
+
+	isInput, _ := job.SelectsFile(ctx, name) // the results are complete in any case
+	if isInput {
 		s.Note("warning: the next run takes this output for an input: write it to another directory, or run the job with --exclude %s",
 			command.Printable(shell.Quote(name)))
 	}
+	return isInput
 }
 
 // coversLastRun reports whether a selection has all the objects that a job's status counts. Those are the last run's.

@@ -11,9 +11,7 @@ import (
 
 	"github.com/framedb/framedb/agent/cli/internal/command"
 	"github.com/framedb/framedb/client"
-	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/resultcsv"
-	"github.com/framedb/framedb/internal/text/shell"
 )
 
 const formatCSV command.Format = "csv"
@@ -77,14 +75,6 @@ func addResult(ctx context.Context, table *resultcsv.Table, target command.JobTa
 		added.Bucket = result.Bucket
 	}
 	return table.Add(added)
-}
-
-// noteMissingResults warns of a file that looks complete, and is not.
-func noteMissingResults(s *command.Session, status wire.Job, target string) {
-	if missing := status.Left + status.Failed; missing > 0 {
-		s.Note("warning: the CSV lacks objects that are left or have failed (%d): see %s job status %s",
-			missing, s.CommandLine(), command.Printable(shell.Join(target, string(status.Name))))
-	}
 }
 
 // printableLines escapes the control characters that a terminal obeys. It writes only whole lines.

@@ -645,7 +645,10 @@ class Job:
         the job has never run. With `checkpoint_dir`, it first restores the results that the agent lacks.
 
         The buckets of a set may have the same keys. `with_bucket` yields the bucket, the key and the result.
-        With rows or frames, `partial` also gives all that is saved for the unfinished objects, also during a run.
+
+        After the last result, it raises ConflictError if objects are left, unless `partial` is true or this handle has
+        run the job to its end. It logs a warning for any object without a result. With rows or frames, `partial` also
+        gives all that is saved for the unfinished objects, also during a run.
 
         A value comes back as the function has returned it, with some exceptions. A tuple or a generator becomes a
         list, and a dataclass or a pydantic model a dict. A date becomes a text in ISO 8601, and a tensor a numpy
@@ -656,7 +659,7 @@ class Job:
         """
         from .._encoding.forms import decode_result
 
-        reading = Reading(partial, missing_inputs, warns=False, in_pieces=False)
+        reading = Reading(partial, missing_inputs, needs_all=not partial, in_pieces=False)
         for bucket, key, content_type, data in self._read_results(reading):
             result = decode_result(key, content_type, data)
             yield (bucket, key, result) if with_bucket else (key, result)
@@ -680,8 +683,7 @@ class Job:
         A job on another job's results also has `first_key`, the key of the object with which that chain began.
 
         For a set of buckets, the column `bucket` names the member, and a field `bucket` is named `result_bucket`.
-        It raises ConflictError if objects are left, unless `partial` is true or this handle has run the job to its end.
-        It logs a warning for any object that the table lacks.
+        Objects that are left or have failed count as in `results`.
 
         With rows, `inputs=True` gives every input row in its order: its own columns, those of its answer, and then
         `key` and `row`. A row without an answer has empty cells there, and a failed one has its cause in `error`.
@@ -904,11 +906,11 @@ class Job:
 
         warn_of_earlier_steps(self.name, counts, self._status_command_for_any())
         if missing := counts["left"] + counts["failed"]:
-            note = "the table of job %s lacks objects that are left or have failed (%d): see %s"
+            note = "the results of job %s lack objects that are left or have failed (%d): see %s"
             if reading.inputs == "all":
                 note = "the table of job %s has rows without an answer, in unfinished or failed objects (%d): see %s"
             elif self._has_parts:
-                note += "; it has their good parts" if reading.partial else "; partial=True adds their good parts"
+                note += "; they have their good parts" if reading.partial else "; partial=True adds their good parts"
             _log.warning(note, self.name, missing, self._status_command())
 
     def _check_finished(self, counts: Message) -> None:
@@ -917,7 +919,7 @@ class Job:
         left = max(missing - self._request("GET", "")["failed"], 0) if missing else 0
 
         if left := left + counts.get("earlier_left", 0):
-            message = f"job {self.name} is unfinished, so its table would lack objects ({left})"
+            message = f"job {self.name} is unfinished, so its results lack objects ({left})"
             raise ConflictError(message, remedy="run it to its end, or give partial=True for the results so far")
 
     def _with_gone(self, results: Generator[Any, None, Message]) -> Generator[Result, None, Message]:
