@@ -85,6 +85,15 @@ def test_batch_that_returns_two_columns_stores_nothing(inputs: Numbered) -> None
     assert inputs.answers() == []
 
 
+@only("rows")
+def test_first_batch_of_two_does_not_take_columns_for_results(inputs: Numbered) -> None:
+    inputs.fill(2)
+    with pytest.raises(framedb.JobFailedError, match="has returned 2 results for 1"):
+        inputs.run(lambda batch: (["cat"] * len(batch), [0.9] * len(batch)), batch=2)
+
+    assert inputs.run(lambda batch: tuple(("cat", 0.9) for _ in batch), batch=2).failed == 0
+
+
 @only("files", "rows")
 @pytest.mark.parametrize("batch", [1, 4])
 def test_failed_call_frees_its_memory_before_the_next(inputs: Numbered, batch: int) -> None:

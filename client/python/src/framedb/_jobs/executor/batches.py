@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 import math
 import threading
+from collections.abc import Mapping
 from typing import Any, TypeAlias
 
 from ..bar import printable
@@ -42,6 +43,13 @@ class BatchSize:
         self._has_warned = False
         self.wrong_counts: set[int] = set()
         """How many results the function has returned for another number of items."""
+        self.right_counts: set[int] = set()
+        """The numbers of items for which it has returned as many results."""
+
+    def may_be_columns(self, returned: Any, count: int) -> bool:
+        """Report whether a value is like `labels, scores` for two items, and no other batch has ruled that out."""
+        is_square = isinstance(returned, tuple) and len(returned) == count > 1
+        return is_square and not self.right_counts and all(_length(column) == count for column in returned)
 
     def may_fit_by_chance(self, count: int) -> bool:
         """Report whether so many items must go singly, as two must after `return labels, scores`."""
@@ -83,6 +91,13 @@ class BatchSize:
         if limit > 1:
             note = "job %s: the function has reordered its list, so it gets one item at a time from now on: %s"
             _log.warning(note, self._name, "sort a copy, and return the results in the order of the items")
+
+
+def _length(value: Any) -> int | None:
+    try:
+        return None if isinstance(value, (str, bytes, Mapping)) else len(value)
+    except TypeError:  # also for an array without dimensions
+        return None
 
 
 class ReorderedError(Exception):

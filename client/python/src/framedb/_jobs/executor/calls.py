@@ -115,6 +115,10 @@ class Call(Task):
             if type(returned) is GeneratorType:  # each value may use the generator's variables
                 returned = list(map(feed.collect, returned))
 
+            if run.batch.may_be_columns(returned, len(arguments)):
+                self.has_wrong_count = True
+                raise ValueError("the function's tuple may hold a column for each field, or a result for each item")
+
             returned = batch_values(returned, feed.noun)
             if len(returned) != len(arguments):
                 self.has_wrong_count = True
@@ -127,4 +131,5 @@ class Call(Task):
             self.deadline = math.inf
 
         check_order(given, arguments)
+        run.batch.right_counts.add(len(arguments))
         return values
