@@ -72,7 +72,7 @@ func (f *feeder) file(ctx context.Context, input ingestInput) error {
 	}
 
 	if f.progress != nil {
-		sum, err := contentSum(ctx, input, f.opts.Format)
+		sum, err := f.progress.sumOf(ctx, input)
 		if err != nil {
 			return err
 		}

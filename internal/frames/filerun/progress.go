@@ -1,6 +1,7 @@
 package filerun
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -15,8 +16,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// sampleBytes at each end of a file tell it from another of the same name and size. Its time of
-// modification would not survive a copy.
+// sampleBytes at each end of a file are all that a progress file from before data format 14 knows of it.
 const sampleBytes = 4 << 10
 
 const progressRemedy = "or remove it to start at the beginning"
@@ -25,7 +25,6 @@ const progressRemedy = "or remove it to start at the beginning"
 type progressFile struct {
 	journalContent
 	journal   journal
-	format    Format
 	isResumed bool
 	format1   *progressRecord // what the file says, if it has that format
 	isStale   bool            // the file must be written when the run begins
@@ -34,7 +33,7 @@ type progressFile struct {
 // openProgress reads the file of --resume, if it exists, and compares its options with this call.
 // It changes nothing. The caller must close its journal.
 func openProgress(o *Options, began time.Time) (*progressFile, error) {
-	p := &progressFile{format: o.Format, isStale: true}
+	p := &progressFile{isStale: true}
 	p.job = jobRecord{ID: newJobID(o), Options: o.Identity, Times: videoTimes{End: began}}
 
 	err := p.journal.find(o.Resume)
@@ -121,7 +120,7 @@ func (p *progressFile) isDone(ctx context.Context, in ingestInput) bool {
 		return true
 	}
 
-	if sum, err := contentSum(ctx, in, p.format); err != nil || sum != r.sum {
+	if sum, err := p.sumOf(ctx, in); err != nil || sum != r.sum {
 		return false
 	}
 	r.stamp, p.isStale = in.stamp, true
@@ -173,9 +172,19 @@ func (p *progressFile) begin(awaited []wire.GroupName, hasInputs bool) error {
 	return p.journal.replace(&p.journalContent)
 }
 
-// contentSum returns what tells an input from a changed one: the checksum of an object or of data,
-// which is read whole anyway, and otherwise that of a sample.
-func contentSum(ctx context.Context, in ingestInput, format Format) (objects.Sum, error) {
+// sumOf returns an input's contentSum, unless its record has the sum of a sample that still matches.
+func (p *progressFile) sumOf(ctx context.Context, in ingestInput) (objects.Sum, error) {
+	if r := p.find(in.name); r != nil && in.object == nil {
+		sum := objects.NewSummer()
+		if sample(ctx, sum, in) == nil && sum.Sum() == r.sum {
+			return r.sum, nil
+		}
+	}
+	return contentSum(ctx, in)
+}
+
+// contentSum returns the checksum that tells an input from a changed one. Its time would not survive a copy.
+func contentSum(ctx context.Context, in ingestInput) (objects.Sum, error) {
 	switch {
 	case in.object != nil && in.object.sum != objects.Sum{}:
 		return in.object.sum, nil
@@ -186,15 +195,18 @@ func contentSum(ctx context.Context, in ingestInput, format Format) (objects.Sum
 			return objects.Sum{}, err
 		}
 		return r.info.Sum, nil
-
-	case format == FormatData:
-		data, err := readData(ctx, in, nil)
-		return objects.SumOf(data), err
 	}
 
+	file, size, err := in.open(ctx)
+	if err != nil {
+		return objects.Sum{}, err
+	}
+	defer file.Close()
+	defer context.AfterFunc(ctx, func() { file.Close() })()
+
 	sum := objects.NewSummer()
-	err := sample(ctx, sum, in)
-	return sum.Sum(), err
+	_, err = io.Copy(sum, io.NewSectionReader(file, 0, size))
+	return sum.Sum(), cmp.Or(ctx.Err(), err)
 }
 
 func sample(ctx context.Context, to io.Writer, in ingestInput) error {

@@ -104,7 +104,7 @@ func (p *progressFile) convertFormat1(ctx context.Context, inputs []ingestInput)
 		if in.leftOut != nil {
 			continue
 		}
-		sum, err := contentSum(ctx, in, p.format)
+		sum, err := contentSum(ctx, in)
 		if err != nil {
 			return fmt.Errorf("%s: %w", in.path, err)
 		}

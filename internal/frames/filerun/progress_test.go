@@ -52,7 +52,7 @@ func finishCall(t testing.TB, o *Options) []ingestInput {
 	for window := range slices.Chunk(inputs, wire.RunWindow) {
 		var frames []client.FinishedFrame
 		for _, in := range window {
-			sum, err := contentSum(t.Context(), in, o.Format)
+			sum, err := l.progress.sumOf(t.Context(), in)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -82,6 +82,7 @@ func TestProgressFindsChangedFiles(t *testing.T) {
 	side := strings.Repeat("x", sampleBytes)
 	dir := files(t, map[string][]byte{"edited": []byte(side + "a" + side), "longer": nil, "same": nil, "touched": []byte("a"), "removed": nil})
 	o := resumeOptions(t, dir)
+	o.Format = FormatAuto
 	finishCall(t, o)
 
 	must(t, os.Remove(dir+"/removed"))
@@ -93,6 +94,22 @@ func TestProgressFindsChangedFiles(t *testing.T) {
 		if got := namesOf(finishCall(t, o)); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+}
+
+func TestProgressAcceptsTheSampleOfAnEarlierRelease(t *testing.T) {
+	dir := files(t, map[string][]byte{"copied": []byte("a")})
+	o := resumeOptions(t, dir)
+
+	l, inputs := beginCall(t, o)
+	l.begin(inputs[0])
+	l.identify(objects.SumOf([]byte("1\naa")))
+	l.end(false)
+	must(t, l.close())
+
+	must(t, os.Chtimes(dir+"/copied", time.Time{}, time.Unix(1, 0)))
+	if got := namesOf(finishCall(t, o)); got != "" {
+		t.Errorf("got %q, want no file sent again", got)
 	}
 }
 
