@@ -3,6 +3,7 @@ package groupstore
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -52,7 +53,8 @@ func ForwardedMeta(d *Delivery, origin wire.SourceID, given json.RawMessage, siz
 	if id == nil || d.Frame.Source() == origin {
 		id = quote(ID(d))
 	}
-	if added["boxes"] != nil && added["boxes_size"] == nil && !isSameJSON(added["boxes"], fields["boxes"]) {
+	hasNewBoxes := added["boxes"] != nil && !isSameJSON(added["boxes"], fields["boxes"])
+	if hasNewBoxes && (added["boxes_size"] == nil || hasCopiedSize(added, fields)) {
 		added["boxes_size"] = quote(size)
 	}
 	maps.Copy(fields, added)
@@ -67,6 +69,30 @@ func ForwardedMeta(d *Delivery, origin wire.SourceID, given json.RawMessage, siz
 		return nil, wire.InField("meta", wire.Errorf(wire.CodeTooLarge, "the frame's meta would have %d bytes, which exceeds the limit of %d: pass large results as named data, with data= in Python or ForwardData in Go", len(meta), wire.MaxForwardedMeta))
 	}
 	return meta, (&Announcement{Meta: meta}).Check()
+}
+
+// hasCopiedSize reports whether a boxes_size came with a copy of the old meta, and describes none of the given boxes.
+func hasCopiedSize(added, old map[string]json.RawMessage) bool {
+	if !isSameJSON(added["origin_id"], old["origin_id"]) || !isSameJSON(added["boxes_size"], old["boxes_size"]) {
+		return false
+	}
+
+	known := cornersOf(old["boxes"])
+	return !slices.ContainsFunc(cornersOf(added["boxes"]), func(corners string) bool { return slices.Contains(known, corners) })
+}
+
+// cornersOf returns a text for the corners of each box, which is the same however JSON spells them.
+func cornersOf(boxes json.RawMessage) (all []string) {
+	var entries []any
+	_ = json.Unmarshal(boxes, &entries) // any other value has no boxes
+
+	for _, entry := range entries {
+		if fields, isObject := entry.(map[string]any); isObject {
+			entry = fields["box"]
+		}
+		all = append(all, fmt.Sprint(entry))
+	}
+	return all
 }
 
 // fieldsOf returns the members of a meta. One that is no object becomes the member "meta".

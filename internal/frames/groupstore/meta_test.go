@@ -34,6 +34,22 @@ func TestForwardedMetaLaysKeysOverTheOldOnes(t *testing.T) {
 	}
 }
 
+func TestForwardedBoxesKeepACopiedSizeOnlyIfTheyAreTheOldOnes(t *testing.T) {
+	const copied = `"origin_id":"cam-3","boxes_size":"2x2",`
+	old := forwardable("d.cam", `{"origin":"cam",`+copied+`"boxes":[{"box":[0,0,1,1]},{"box":[1,1,2,2]}]}`)
+
+	for given, want := range map[string]string{
+		copied + `"boxes":[[0,0,4,4]]`:                       "8x8",
+		copied + `"boxes":[{"box":[1.0,1,2,2],"label":"a"}]`: "2x2",
+		`"boxes_size":"2x2","boxes":[[0,0,2,2]]`:             "2x2",
+	} {
+		got, err := ForwardedMeta(old, "cam", []byte("{"+given+"}"), "8x8")
+		if err != nil || !strings.Contains(string(got), `"boxes_size":"`+want) {
+			t.Errorf("%s: got %s, %v; want the size %s", given, got, err, want)
+		}
+	}
+}
+
 func TestForwardedMetaHasItsOwnLimit(t *testing.T) {
 	text := func(key string, n int) string { return `{"` + key + `":"` + strings.Repeat("x", n) + `"}` }
 	for given, want := range map[string]error{text("b", 12_000): nil, text("b", 12_400): wire.ErrTooLarge, `{"b":`: wire.ErrInvalidArgument} {
