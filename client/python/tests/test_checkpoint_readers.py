@@ -215,6 +215,9 @@ def test_narrow_token_changes_checkpoints_only_as_a_writer(
             delete()
     assert (reader.table().num_rows, "restores nothing" in caplog.text) == (2, True)
     assert [reader.export(tmp_path / "out.csv") for _ in range(2)] == [2, 2]
+    (tmp_path / "own.csv").write_text("n\n1\n")
+    with pytest.raises(framedb.InvalidArgumentError, match="cannot check that it is no input"):
+        reader.export(tmp_path / "own.csv")
 
     forget(writer)
     with pytest.raises(framedb.PermissionDeniedError):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import logging
 import os
 from collections.abc import Callable, Generator, Iterator, Sequence
@@ -86,14 +87,17 @@ class JobExport:
     def _write_files(self, results: Iterator[Result], folder: Path) -> int:
         exists = os.path.lexists(folder)
         symlinks = self._symlinks_into(folder) if exists else {}
-        links = self._links() if exists and not self.directory else []
+        links = functools.cache(self._links)
 
         def is_refused(file: Path, data: bytes) -> bool:
             if self.directory:
                 return self._is_input(file) or self._is_behind_symlink(file, symlinks)
 
             # An earlier export below a link may be an input by now. Writing the same bytes again loses nothing.
-            return file.is_file() and self._is_linked_input(file, links) and not _has_content(file, data)
+            if not file.is_file() or _has_content(file, data):
+                return False
+            with _refusing_unless_listed(file):
+                return self._is_linked_input(file, links())
 
         return export_files(self._with_relative_paths(results), folder, is_refused)
 
@@ -101,12 +105,17 @@ class JobExport:
         if not os.path.isfile(file):  # noqa: PTH113
             return
 
-        if self.directory:
-            is_input = self._is_input(file) or self._is_behind_symlink(file, self._symlinks_into(file))
-        else:
-            is_input = self._is_linked_input(file, self._links())
+        def is_export() -> bool:
+            return may_be_export and is_earlier_export(file, self._keys_of_results())
 
-        if is_input and not (may_be_export and is_earlier_export(file, self._keys_of_results())):
+        is_input = False
+        with _refusing_unless_listed(file, is_export):
+            if self.directory:
+                is_input = self._is_input(file) or self._is_behind_symlink(file, self._symlinks_into(file))
+            else:
+                is_input = self._is_linked_input(file, self._links())
+
+        if is_input and not is_export():
             raise invalid("path", f"{str(file)!r} is an input of the job, and would be lost: {self._remedy(file)}")
 
     def _keys_of_results(self) -> Iterator[str]:
@@ -119,18 +128,13 @@ class JobExport:
         return f"give another path, or if the job should not read it, give the job exclude={file.name!r}"
 
     def _links(self) -> list[Message]:
-        with _unless_listing_is_refused():
-            buckets = self.client.request("GET", route_of("buckets", self.bucket)).json()
-            return [link for bucket in buckets for link in bucket.get("links", ())]
-        return []
+        buckets = self.client.request("GET", route_of("buckets", self.bucket)).json()
+        return [link for bucket in buckets for link in bucket.get("links", ())]
 
     def _is_linked_input(self, file: Path, links: list[Message]) -> bool:
         """Report whether a link of the bucket shows a file as an input."""
         keys = [link["folder"] + name for link in links for name in _names_below(link.get("origin", ""), file)]
-
-        with _unless_listing_is_refused():
-            return any(list(self.list_inputs(Reading.listing("all", key=key))) for key in keys)
-        return False
+        return any(list(self.list_inputs(Reading.listing("all", key=key))) for key in keys)
 
     def _is_behind_symlink(self, file: Path, symlinks: dict[str, list[str]]) -> bool:
         """Report whether an input leads to a file. Each symlink to this file costs a request."""
@@ -141,11 +145,10 @@ class JobExport:
         found: dict[str, list[str]] = {}
         root = os.path.realpath(target)
 
-        with _unless_listing_is_refused():
-            for name in self._symlinks():
-                real = os.path.realpath(f"{self.directory}/{name}")
-                if Path(real).is_relative_to(root):
-                    found.setdefault(real, []).append(name)
+        for name in self._symlinks():
+            real = os.path.realpath(f"{self.directory}/{name}")
+            if Path(real).is_relative_to(root):
+                found.setdefault(real, []).append(name)
         return found
 
     def _symlinks(self) -> Iterator[str]:
@@ -180,13 +183,16 @@ class JobExport:
 
 
 @contextlib.contextmanager
-def _unless_listing_is_refused() -> Iterator[None]:
-    """End a block quietly if a narrow token cannot list the inputs."""
+def _refusing_unless_listed(file: Path, may_be_replaced: Callable[[], bool] = lambda: False) -> Iterator[None]:
+    """Keep an existing file if a narrow token cannot find out whether it is an input."""
     try:
         yield
     except Error as e:
         if e.code != "forbidden":
             raise
+        if not may_be_replaced():
+            reason = f"{str(file)!r} exists, and this token cannot check that it is no input of the job"
+            raise invalid("path", f"{reason}: delete it first, or give another path") from e
 
 
 def _has_content(file: Path, data: bytes) -> bool:
