@@ -84,7 +84,7 @@ def test_data_loader_loses_no_frame_between_epochs(
     assert sorted(seen + [frame.data[0] for frame in remaining_frames(db, cameras, group)]) == list(range(200))
 
 
-@pytest.mark.parametrize("kind", ["wrapped", "late", "old"])
+@pytest.mark.parametrize("kind", ["wrapped", "late"])
 @pytest.mark.slow
 def test_loader_that_may_lose_frames_warns(
     db: framedb.FrameDB, sources: Callable[[int], list[str]], group: str, kind: str
@@ -92,12 +92,19 @@ def test_loader_that_may_lose_frames_warns(
     cameras = sources(2)
     db.consume(*cameras, group=group, keep_last=1000).close()
     put(db, cameras, 40)
-    loader = command(
-        cameras, group, batches=3, batch_size=2, num_workers=1 + (kind == "old"), in_order=False, kind=kind
-    )
+    loader = command(cameras, group, batches=3, batch_size=2, num_workers=1, in_order=False, kind=kind)
     done = subprocess.run(loader, capture_output=True, text=True, timeout=120)
     assert (done.returncode, len(done.stdout.split())) == (0, 6), done.stderr
     assert done.stderr.count("an epoch that ends early can lose frames") == 1
+
+
+@pytest.mark.slow
+def test_old_pytorch_is_refused_several_workers(db: framedb.FrameDB, source: str, group: str) -> None:
+    db.consume(source, group=group, keep_last=1000).close()
+    put(db, [source], 8)
+    loader = command([source], group, batches=1, batch_size=2, num_workers=2, in_order=False, kind="old")
+    done = subprocess.run(loader, capture_output=True, text=True, timeout=120)
+    assert (done.returncode, done.stdout, "install 2.6 or later" in done.stderr) == (1, "", True), done.stderr
 
 
 @pytest.mark.slow

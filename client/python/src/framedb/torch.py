@@ -31,6 +31,7 @@ from torch.utils.data import Dataset, IterableDataset, get_worker_info
 
 from ._dataset import ObjectDataset
 from ._db import consume
+from ._errors import invalid
 from ._frames.frame import Frame
 from ._frames.loop_exit import is_orderly
 from ._ledger import Ledger, Receipt, close_ledgers
@@ -78,9 +79,9 @@ class Frames(IterableDataset[tuple[Any, ...]]):  # type: ignore[misc]  # where t
     With `until_end=True`, the loop ends with the run. A batch is then cut short after a second without a frame.
 
     In some cases a frame is acknowledged before the loop has it, so an epoch that ends early can lose frames without
-    counting them. That happens with several workers before PyTorch 2.6, with a loader other than PyTorch's
-    DataLoader, and if this module is first imported in a worker. It also happens if your own code reads ahead, and
-    with `until_end` if the loader has `drop_last` or another data set wraps this one.
+    counting them. That happens with a loader other than PyTorch's DataLoader, and if this module is first imported
+    in a worker. It also happens if your own code reads ahead, and with `until_end` if the loader has `drop_last` or
+    another data set wraps this one. Several workers need PyTorch 2.6 or later.
     """
 
     def __init__(self, *sources: str, group: str | None = None, meta: bool = False, **options: Any) -> None:
@@ -242,7 +243,8 @@ def _confirming(receive: Callable[[Any], tuple[Any, Any]]) -> Callable[[Any], tu
         if not isinstance(data, _Batch) or _is_discarding():
             return index, data
         if not hasattr(loop, "_in_order") and getattr(loop, "_num_workers", 0) > 1:
-            _warn("this PyTorch holds batches back until their turn", "install 2.6 or later, or give num_workers=1")
+            reason = "this PyTorch holds batches back until their turn, so an epoch that ends early would lose frames"
+            raise invalid("num_workers", f"{reason}: install 2.6 or later, or give 1")
         # The batch must not wait for another worker's: that worker may be waiting for the sources of these frames.
         loop._in_order = False
         return index, data.deliver()
