@@ -92,11 +92,11 @@ func TestDrainMovesPlacedSourcesAndNamesWhatStays(t *testing.T) {
 	batch.Close()
 	p.AwaitOutput("group remove batch --yes", 0)
 
-	p.Framedb("node drain n2", 0, "still in use", "keep their data on the node", "cam-1 group absent needs a consumer to finish 3 frames",
+	p.Framedb("node drain n2", 4, "still in use", "keep their data on the node", "cam-1 group absent needs a consumer to finish 3 frames",
 		"fixed its mapping is not placed framedb source reassign fixed c-n1 --node-tag site")
 	p.Framedb("source list", 0, "c-n1 (placed)", "c-n3 (placed)", "fixed site c-n2")
 
-	p.FollowOutput("node drain n2", 0, "framedb source reassign")
+	p.FollowOutput("node drain n2", 4, "framedb source reassign")
 	p.Framedb("source list", 0, "fixed site c-n1")
 
 	p.Framedb("source unmap fixed", 0)

@@ -33,7 +33,7 @@ The command waits until the groups that have consumers have finished the frames 
 were left behind, and the node has no vote in Raft and owns nothing that another
 agent could manage. It also waits for the video and the frames that the node has yet
 to send from its disk. It then lists what stays, with the command that moves it.
-The exit code is 0 even then, so a script must check "staying" in the output of -o json.
+If a source or a group still needs the node, the exit code is 4.
 
 Buckets and linked files stay. For a maintenance, leave them there: they are unavailable
 while the node is off. To retire the node, copy a bucket's folder to another one, run
@@ -175,7 +175,7 @@ func printDrained(ctx context.Context, s *command.Session, d drainOutput) error 
 		}
 	}
 
-	return s.Print(d, func() {
+	err = s.Print(d, func() {
 		switch {
 		case len(work) > 0:
 			fmt.Fprintf(s.Out, "%s has moved what it can, but is still in use\n", d.Name)
@@ -210,6 +210,10 @@ func printDrained(ctx context.Context, s *command.Session, d drainOutput) error 
 			fmt.Fprintf(s.Out, "  %s (to keep its data: framedb cluster update %[1]s --backup)\n", name)
 		}
 	})
+	if err == nil && len(work) > 0 {
+		return wire.Errorf(wire.CodeConflict, "%s is not drained: move what stays, and repeat the command", d.Name)
+	}
+	return err
 }
 
 // instancesHeading calls the node's instances unneeded only if the drain has checked them all. It

@@ -74,9 +74,12 @@ func TestDrainAsksNoRemedyForDataInAMaintenance(t *testing.T) {
 		f.Answer("PUT /v1/nodes/node1/drain", wire.Node{Name: "node1", Draining: true})
 		f.Answer("GET /v1/nodes/node1/drain", wire.DrainStatus{Staying: staying})
 
-		got := clitest.Fixture{API: f}.Run(t, "node", "drain", "node1").Stdout
-		if !regexp.MustCompile(want).MatchString(got) {
-			t.Errorf("got\n%s\nwant %s", got, want)
+		got := clitest.Fixture{API: f}.Run(t, "node", "drain", "node1")
+		if !regexp.MustCompile(want).MatchString(got.Stdout) {
+			t.Errorf("got\n%s\nwant %s", got.Stdout, want)
+		}
+		if isInUse := len(staying) > 1; (got.Code != 0) != isInUse {
+			t.Errorf("got the exit code %d for %v, want a failure only for a source", got.Code, staying)
 		}
 	}
 }
