@@ -44,7 +44,7 @@ func newLocalReader(a *agent) localReader {
 			return network.Dial(ctx, addr)
 		}}},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // agents never redirect
-	}, &outages{byNode: map[wire.NodeName]outage{}}}
+	}, &outages{byNode: map[wire.NodeName]readOutage{}}}
 }
 
 // read returns the data of a key that a node keeps under a descriptor's ID. It is valid until
@@ -130,10 +130,10 @@ func (r localReader) readForConsumer(ctx context.Context, holder wire.NodeName, 
 // outages records which nodes fail to give frames. It is safe for concurrent use.
 type outages struct {
 	mu     sync.Mutex
-	byNode map[wire.NodeName]outage // guarded by mu
+	byNode map[wire.NodeName]readOutage // guarded by mu
 }
 
-type outage struct {
+type readOutage struct {
 	since time.Time
 	long  bool      // it has exceeded outageLimit
 	next  time.Time // of the next attempt, once it is long
@@ -156,9 +156,9 @@ func (o *outages) note(node wire.NodeName, failed bool, start, end time.Time) (l
 	}
 	before := o.byNode[node]
 	if start.Sub(before.next) > outageMemory {
-		before = outage{since: start}
+		before = readOutage{since: start}
 	}
 	long = end.Sub(before.since) >= outageLimit
-	o.byNode[node] = outage{before.since, long, end.Add(4 * end.Sub(start))}
+	o.byNode[node] = readOutage{before.since, long, end.Add(4 * end.Sub(start))}
 	return long, long && !before.long
 }

@@ -10,7 +10,7 @@ import (
 )
 
 func TestWaitForUnreachableNodeIsBounded(t *testing.T) {
-	o := outages{byNode: map[wire.NodeName]outage{}}
+	o := outages{byNode: map[wire.NodeName]readOutage{}}
 	at := func(second int) time.Time { return time.Unix(int64(second), 0) }
 	for _, step := range []struct {
 		begin, end int
