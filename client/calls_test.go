@@ -338,6 +338,18 @@ func TestErrorsReportCallOutcome(t *testing.T) {
 	}
 }
 
+// A refusal may say that nothing was changed, which is true only of its own attempt.
+func TestUnknownOutcomeConfinesARefusalToTheLastAttempt(t *testing.T) {
+	t.Parallel()
+	f := newFakeAgent(t, refuse(wire.CodeOutcomeUnknown, 0), refuse(wire.CodeNoLeader, 3600))
+	_, err := newClient(t, client.Config{RetryFor: time.Minute}, f).SyncCluster(t.Context(), "a")
+
+	const want = "as scripted), but an earlier one may have made the change"
+	if !errors.Is(err, wire.ErrOutcomeUnknown) || !strings.Contains(err.Error(), want) {
+		t.Errorf("got %v, want an unknown outcome with %q", err, want)
+	}
+}
+
 func codeOf(e *wire.Error) wire.Code {
 	if e == nil {
 		return ""

@@ -151,9 +151,11 @@ func callError(ctx context.Context, err error, unknown bool) error {
 		return fmt.Errorf("%w: %w (last: %v)", wire.Errorf(wire.CodeTimeout, "gave up waiting"), ctx.Err(), err)
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case unknown:
+	case unknown && !mayHaveApplied(err):
 		// Do not wrap err: its code may promise that nothing changed, which is true only of the
 		// last attempt.
+		return wire.Errorf(wire.CodeOutcomeUnknown, "the last attempt failed (%v), but an earlier one may have made the change", err)
+	case unknown:
 		return fmt.Errorf("%w: %v", wire.Errorf(wire.CodeOutcomeUnknown, "the change may or may not have happened"), err)
 	case isTransport(err) && errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("%w: %w", wire.Errorf(wire.CodeUnavailable, "this user may not open the agent's socket"), err)

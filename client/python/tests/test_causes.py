@@ -11,6 +11,7 @@ import pytest
 from agents import Agent, program
 
 import framedb
+from framedb._transport.client import final_error
 from framedb._video.period import period_query
 
 # Root may open any socket, so the program becomes nobody after its imports.
@@ -72,6 +73,12 @@ def test_consume_names_the_sizes_that_a_source_has(db: framedb.FrameDB, source: 
     command = [program(), "consume", source, "--group", group, "--size", "2x2", "--count", "1"]
     done = subprocess.run(command, capture_output=True, text=True, timeout=120)
     assert 'lack the size "2x2": they have "1x1"' in done.stderr
+
+
+def test_unknown_outcome_confines_a_refusal_to_the_last_attempt() -> None:
+    error = final_error(framedb.UnavailableError("nothing was changed"), uncertain=True)
+    assert isinstance(error, framedb.OutcomeUnknownError)
+    assert error.message.endswith("(nothing was changed), but an earlier one may have made the change")
 
 
 def test_yesterday_is_a_local_date() -> None:

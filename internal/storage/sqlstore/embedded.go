@@ -28,7 +28,7 @@ var (
 	// ErrDuplicate is returned for an INSERT of a key that exists.
 	ErrDuplicate = errors.New("duplicate key")
 	// ErrNotApplied accompanies a code if the transaction can be repeated.
-	ErrNotApplied = errors.New("nothing was changed")
+	ErrNotApplied = errors.New("this attempt changed nothing")
 	// ErrMaybeApplied accompanies a code if a commit may have succeeded.
 	ErrMaybeApplied = errors.New("the change may have been applied")
 )

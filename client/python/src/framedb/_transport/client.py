@@ -348,6 +348,11 @@ def is_transient(error: Error) -> bool:
 
 def final_error(error: Error, uncertain: bool) -> Error:
     """Return what a call raises after its last try."""
+    is_refusal = not isinstance(error, (NoResponseError, OutcomeUnknownError))
+    if uncertain and is_refusal:  # it may say that nothing was changed
+        return OutcomeUnknownError(
+            f"the last attempt failed ({error.message}), but an earlier one may have made the change"
+        )
     if uncertain:
         return OutcomeUnknownError(f"the change may or may not have happened: {error.message}")
     if isinstance(error, NoResponseError) and error.denied:
