@@ -89,6 +89,7 @@ func TestFoldersTakeFewStatements(t *testing.T) {
 }
 
 func TestSweepGivesMetadataToForeignRowsOfAnOlderBucket(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	ctx, server := t.Context(), mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0")
 
