@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/framedb/framedb/actors/storage"
@@ -10,6 +11,9 @@ import (
 	"github.com/framedb/framedb/agent/internal/health"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/fleet/expiry"
+	"github.com/framedb/framedb/internal/jobs"
+	"github.com/framedb/framedb/internal/peers/catchup"
 	"github.com/framedb/framedb/internal/peers/clocks"
 	"github.com/framedb/framedb/internal/storage/pool"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
@@ -53,6 +57,16 @@ type sweeper struct {
 	pool   *pool.Pool
 	clocks *clocks.Watch
 	isIdle func(wire.FrameDBID) bool
+	rules  *expiry.Sweeper
+}
+
+func newSweeper(a *agent) sweeper {
+	rules := expiry.NewSweeper(expiry.Config{
+		View: a.store.View, CatchUp: catchup.New(a.store.CatchUp).Try, Catalogs: a.objects.WithCatalog,
+		FindDeriver: jobs.FindDerivations, Logger: a.log,
+		Trusts: func(id wire.FrameDBID, now time.Time) bool { return a.clocks.TrustsDatabase(string(id), now) },
+	})
+	return sweeper{pool: a.objects, clocks: a.clocks, isIdle: a.isIdle, rules: rules}
 }
 
 var (
@@ -66,7 +80,7 @@ func (s sweeper) Sweep(ctx context.Context, id wire.FrameDBID) (objects.Swept, e
 
 func (s sweeper) SweepQuickly(ctx context.Context, id wire.FrameDBID) (objects.Swept, error) {
 	if s.isIdle(id) {
-		return objects.Swept{}, nil
+		return objects.Swept{}, s.rules.Sweep(ctx, id)
 	}
 
 	ages := objects.DefaultSweepAges()
@@ -76,7 +90,10 @@ func (s sweeper) SweepQuickly(ctx context.Context, id wire.FrameDBID) (objects.S
 
 func (s sweeper) sweep(ctx context.Context, id wire.FrameDBID, ages objects.SweepAges) (objects.Swept, error) {
 	limit := clocks.Limit{Trusts: func(now time.Time) bool { return s.clocks.TrustsDatabase(string(id), now) }}
-	return s.pool.Store(id).Sweep(clocks.WithLimit(ctx, limit), ages)
+	swept, err := s.pool.Store(id).Sweep(clocks.WithLimit(ctx, limit), ages)
+
+	// A body that cannot be deleted must not stop the rules.
+	return swept, errors.Join(err, s.rules.Sweep(ctx, id))
 }
 
 // watchAddresses chooses the active addresses of external databases, once the log is replayed.

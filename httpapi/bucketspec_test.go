@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -27,7 +28,7 @@ func TestBucketSpecIsCompletedByTheAgent(t *testing.T) {
 	if secret, _ := a.store.View().Secret("own"); len(secret.Password) < 20 {
 		t.Errorf("got a password of %d characters, want one of its own", len(secret.Password))
 	}
-	if retried := create("own", `"bodies": {"size": "2GiB"}`); *retried.Bodies != *own.Bodies {
+	if retried := create("own", `"bodies": {"size": "2GiB"}`); !reflect.DeepEqual(retried.Bodies, own.Bodies) {
 		t.Errorf("got %+v for a retry, want %+v", retried.Bodies, own.Bodies)
 	}
 

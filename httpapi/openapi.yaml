@@ -1062,6 +1062,7 @@ paths:
                 properties:
                   bucket: {$ref: '#/components/schemas/Bucket'}
                   folder: {type: string}
+                  former_expire: {$ref: '#/components/schemas/ExpiryRules', description: the folder's rules that the bucket has not got}
                   last_rebuild:
                     type: object
                     description: The last rebuild of the folder that has ended. A request without rebuild gets it too, once the bucket is ready.
@@ -4438,6 +4439,20 @@ components:
         set: {type: string, description: the name that the buckets of several nodes share}
         identity: {type: string, description: 16 hexadecimal digits that tell the bucket from others of its name; the agent chooses them}
         engine: &bucketEngine {type: string, description: "only on Kubernetes: mariadb runs in an agent's pod, and is the default unless the request has a field of TiDB; tidb is a TiDB cluster, and is absent in answers"}
+        expire: {$ref: '#/components/schemas/ExpiryRules'}
+    ExpiryRules:
+      type: array
+      description: >-
+        rules that delete the objects of a folder at an age since their last put. An update changes only the rules of the
+        folders that it names, in all members of a set
+      items:
+        type: object
+        required: [folder, age_ms]
+        additionalProperties: false
+        properties:
+          folder: {type: string, description: 'ends with a slash, or is * for the whole bucket', examples: [raw/]}
+          age_ms: {type: integer, minimum: 0, description: "at least 1000; in an update, 0 removes the folder's rule"}
+          id: {type: string, description: the name that an S3 client has given the rule}
     CreateStorage:
       type: object
       required: [framedb_id, node_tag]
@@ -4462,7 +4477,7 @@ components:
       description: absent fields are unchanged; parameters replace all previous ones of that kind of server, and {} removes them
       properties:
         <<: *storageSpec
-        bodies: {type: object, additionalProperties: false, properties: {size: *bucketSize}}
+        bodies: {type: object, additionalProperties: false, properties: {size: *bucketSize, expire: {$ref: '#/components/schemas/ExpiryRules'}}}
         password: {$ref: '#/components/schemas/StoragePassword'}
     MoveStorage:
       type: object
@@ -4612,7 +4627,9 @@ components:
       type: object
       additionalProperties: false
       description: absent fields are unchanged
-      properties: *bucketSettings
+      properties:
+        <<: *bucketSettings
+        expire: {$ref: '#/components/schemas/ExpiryRules'}
     SeedStorageParameters: {type: object, additionalProperties: true, description: 'configuration of pd, tikv and tidb, each an object; anything else is configuration of TiDB'}
     SeedStorage:
       type: object
@@ -4900,6 +4917,7 @@ components:
               control_plane: {type: boolean, description: as in Node}
               deleted: {type: boolean, description: as in Node}
               owned: {type: integer, description: the number of clusters and persistent instances that the agent owns}
+              disk_free: {type: integer, description: "about how many bytes are free on the disk of the node's buckets; absent if that is unknown"}
         clusters: {type: array, items: {$ref: '#/components/schemas/Cluster'}}
         storage: {type: array, items: {$ref: '#/components/schemas/PersistentInstance'}}
         sources: {type: integer}

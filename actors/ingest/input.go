@@ -38,6 +38,8 @@ type Fetcher struct {
 	// Store has the objects of Input.Target. LinkFolders returns that bucket's links, and may be nil.
 	Store       *objects.Store
 	LinkFolders func() []string
+	// Expiry returns that bucket's expiry rules, and may be nil.
+	Expiry func() wire.ExpiryRules
 
 	now      func() time.Time // nil is time.Now
 	noLeases bool             // see watch.Config

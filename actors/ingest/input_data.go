@@ -108,7 +108,7 @@ func (d *dirFetcher) putOnce(ctx context.Context, file *dataFile) error {
 
 		existing, err := d.Store.Stat(ctx, key)
 		if errors.Is(err, wire.ErrNotFound) {
-			return d.put(ctx, key, file, ttl)
+			return d.put(ctx, key, file, ttl, objects.Condition{IfAbsent: true})
 		}
 		if err != nil {
 			return err
@@ -116,7 +116,11 @@ func (d *dirFetcher) putOnce(ctx context.Context, file *dataFile) error {
 
 		// An object that expires is no copy of a file that is to be kept.
 		if existing.Size == file.Size && (existing.Expires.IsZero() || ttl > 0) {
-			if isCopy, err := d.isCopyOf(ctx, existing, file); isCopy || err != nil {
+			isCopy, err := d.isCopyOf(ctx, existing, file)
+			if isCopy && d.isUnderRule(key) { // the object may be about to reach the rule's age
+				return d.put(ctx, key, file, ttl, objects.Condition{IfMatch: []objects.Sum{existing.Sum}})
+			}
+			if isCopy || err != nil {
 				return err
 			}
 		}
@@ -124,12 +128,21 @@ func (d *dirFetcher) putOnce(ctx context.Context, file *dataFile) error {
 	}
 }
 
-func (d *dirFetcher) put(ctx context.Context, key objects.Key, file *dataFile, ttl time.Duration) error {
+func (d *dirFetcher) isUnderRule(key objects.Key) bool {
+	if d.Expiry == nil {
+		return false
+	}
+
+	_, isCovered := d.Expiry().Covering(string(key))
+	return isCovered
+}
+
+func (d *dirFetcher) put(ctx context.Context, key objects.Key, file *dataFile, ttl time.Duration, condition objects.Condition) error {
 	_, err := d.Store.Put(ctx, key, file.reader(), objects.PutOptions{
 		Size:        &file.Size,
 		ContentType: mime.TypeByExtension(path.Ext(file.Name)),
 		TTL:         ttl,
-		Condition:   objects.Condition{IfAbsent: true},
+		Condition:   condition,
 
 		// A file that has changed meanwhile must not become an object: its bytes may be of two versions.
 		ChecksumAtEnd: func() (*objects.Sum, error) {

@@ -128,6 +128,7 @@ func TestDataInput(t *testing.T) {
 		"replaces no object that comes late":     testDataReplacesNoLateObject,
 		"stores a file once after a lost answer": testDataStoresOnce,
 		"trusts no expiring or damaged object":   testDataDistrustsObjects,
+		"renews an object under a rule":          testDataRenewsUnderRule,
 		"stores no file that changes":            testDataSkipsChangingFile,
 		"keeps a file that is replaced":          testDataKeepsReplacedFile,
 		"moves unusable names to bad":            testDataRefusesNames,
@@ -349,5 +350,21 @@ func TestDataFileFollowsNoSymlink(t *testing.T) {
 		if err == nil {
 			file.close()
 		}
+	}
+}
+
+func testDataRenewsUnderRule(w *dataFixture) {
+	w.Expiry = func() wire.ExpiryRules { return wire.ExpiryRules{{Folder: "raw/", AgeMS: 1000}} }
+	w.put("raw/a.txt", "text")
+	w.put("kept/a.txt", "text")
+	ruled, other := w.bucket.NameOf(w.t, "raw/a.txt"), w.bucket.NameOf(w.t, "kept/a.txt")
+
+	w.add("raw/a.txt", "text")
+	w.add("kept/a.txt", "text")
+	w.fetchUntil()
+
+	w.wantObjects(map[string]string{"raw/a.txt": "text", "kept/a.txt": "text"})
+	if w.bucket.NameOf(w.t, "raw/a.txt") == ruled || w.bucket.NameOf(w.t, "kept/a.txt") != other {
+		w.t.Error("want a new version of raw/a.txt, and of no other object")
 	}
 }

@@ -3,7 +3,7 @@ package wire
 import "regexp"
 
 // Bodies makes a persistent instance a bucket. A bucket keeps names, metadata and small objects in
-// its database. Each larger object is an immutable file, its body. Only Size can change later.
+// its database. Each larger object is an immutable file, its body. Only Size and Expire can change later.
 type Bodies struct {
 	// Node keeps the bodies on its disk. It defaults to a live node that carries the bucket's node
 	// tag, and is empty with Store or with three copies.
@@ -22,6 +22,8 @@ type Bodies struct {
 	// database in the pod of an agent, on that node's disk. EngineTiDB asks for a TiDB cluster, and is
 	// stored as the empty string. A request without it gets MariaDB, unless it has a field of TiDB.
 	Engine Engine `json:"engine,omitempty"`
+	// Expire has the rules that delete objects by their age. The members of a set have the same.
+	Expire ExpiryRules `json:"expire,omitempty"`
 }
 
 // InAgentPod reports whether the instance is a bucket on Kubernetes whose single database an agent runs.
@@ -42,6 +44,8 @@ func (s *StorageSpec) MayRunOn(n *Node) bool { return s.NodeTag == "" || n.Carri
 type UpdateBodies struct {
 	// Size replaces Bodies.Size. The empty string removes the limit.
 	Size *string `json:"size,omitempty"`
+	// Expire changes the rules of the folders that it names, in all members of the bucket's set.
+	Expire ExpiryRules `json:"expire,omitempty"`
 }
 
 // changed returns a copy of b with the fields that u sets. An instance that is no bucket stays so.
@@ -52,6 +56,7 @@ func (b *Bodies) changed(u *UpdateBodies) *Bodies {
 
 	changed := *b
 	set(&changed.Size, u.Size)
+	changed.Expire = b.Expire.With(u.Expire)
 	return &changed
 }
 
@@ -72,6 +77,10 @@ func (b *Bodies) validate() error {
 		if err := b.Set.Validate(); err != nil {
 			return InField("bodies.set", err)
 		}
+	}
+
+	if err := b.Expire.validateStored(); err != nil {
+		return InField("bodies.expire", err)
 	}
 
 	switch {

@@ -25,6 +25,9 @@ type AdoptedBucket struct {
 	// LastRebuild reports the last rebuild of the folder. It is nil if there was none, or if it has not
 	// ended. Repeat the request without Rebuild once the bucket is ready, to get it.
 	LastRebuild *BucketRebuild `json:"last_rebuild,omitempty"`
+	// FormerExpire has the rules that the folder names, and the bucket has not got. The folder may be
+	// older than their removal.
+	FormerExpire ExpiryRules `json:"former_expire,omitempty"`
 }
 
 // Adoption says how a bucket is being adopted.

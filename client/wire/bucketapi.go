@@ -61,4 +61,6 @@ type UpdateBucket struct {
 	Copies int `json:"copies,omitempty"`
 	// Backup replaces the backup plan. An empty plan disables backups.
 	Backup *BackupPlan `json:"backup,omitempty"`
+	// Expire sets or removes the rules of the folders that it names. The other rules stay.
+	Expire ExpiryRules `json:"expire,omitempty"`
 }

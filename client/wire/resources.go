@@ -318,6 +318,8 @@ type Member struct {
 	Deleted      bool `json:"deleted,omitempty"`
 	// Owned counts the clusters and persistent instances that the agent manages.
 	Owned int `json:"owned"`
+	// DiskFree is about how many bytes are free on the disk of the node's buckets. It is nil if that is unknown.
+	DiskFree *int64 `json:"disk_free,omitempty"`
 }
 
 // Gone returns the line of Status.Degraded for an agent that is not alive.

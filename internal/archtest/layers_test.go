@@ -88,7 +88,8 @@ var layers = []layer{
 	{"internal/frames", basicsAnd("client", "internal/storage/objectdir", "internal/video", "raftstore/state"),
 		"frames live in Redis, and know objects only as the input of a run"},
 	{"internal/fleet",
-		basicsAnd("client", "deploy/kubernetes", "internal/storage", "internal/video", "internal/frames", "raftstore/state"),
+		basicsAnd("client", "deploy/kubernetes", "internal/storage", "internal/video", "internal/frames", "internal/jobs/jobwire",
+			"raftstore/state"),
 		"it decides where the others run, so none of them imports it"},
 	{agentParts, slices.Concat(subjects, []string{"client/wire", "internal/peers/peerauth"}), "it only names what the agent hands over"},
 

@@ -53,7 +53,8 @@ func (c AdoptBucket) apply(t *tx) (any, error) {
 
 	// The new epoch keeps a report of the former owner from replacing this status.
 	row := &wire.PersistentInstance{
-		ID: c.ID, StorageSpec: c.Spec, Generation: former.Generation, CreateIndex: t.index, Links: t.adoptedLinks(c.Links),
+		ID: c.ID, StorageSpec: t.withRulesOfSet(c.ID, c.Spec), Generation: former.Generation, CreateIndex: t.index,
+		Links: t.adoptedLinks(c.Links),
 		Status: wire.StorageStatus{
 			Phase: wire.PhaseCreating, Adoption: c.Adoption, Owner: node, OwnerEpoch: former.Status.OwnerEpoch + 1,
 			LastBackup: former.Status.LastBackup, LastBackupAt: former.Status.LastBackupAt,

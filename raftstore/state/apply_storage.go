@@ -60,7 +60,7 @@ func (c CreateStorage) apply(t *tx) (any, error) {
 		return nil, err
 	}
 	row := &wire.PersistentInstance{
-		ID: c.ID, StorageSpec: spec, Generation: 1, CreateIndex: t.index,
+		ID: c.ID, StorageSpec: t.withRulesOfSet(c.ID, spec), Generation: 1, CreateIndex: t.index,
 		Status: wire.StorageStatus{Phase: wire.PhaseCreating}, Links: t.linksOfSet(spec.Bodies),
 	}
 	t.putStorage(row)
@@ -71,6 +71,9 @@ func (c CreateStorage) apply(t *tx) (any, error) {
 func (c UpdateStorage) apply(t *tx) (any, error) {
 	old, err := t.openStorage(c.ID)
 	if err != nil {
+		return nil, err
+	}
+	if err := checkExpiryChanges(c.Bodies); err != nil {
 		return nil, err
 	}
 	spec := old.StorageSpec
@@ -102,6 +105,7 @@ func (c UpdateStorage) apply(t *tx) (any, error) {
 	row.StorageSpec = spec
 	row.Generation++
 	t.putStorage(&row)
+	t.shareRules(&row)
 	return &row, nil
 }
 

@@ -29,3 +29,11 @@ func (v *View) LinkFolders(id wire.FrameDBID) (folders []string) {
 	}
 	return folders
 }
+
+// ExpiryRules returns the rules of a bucket. Any other name has none.
+func (v *View) ExpiryRules(id wire.FrameDBID) wire.ExpiryRules {
+	if p, found := v.Persistent(id); found {
+		return p.ExpiryRules()
+	}
+	return nil
+}

@@ -94,6 +94,7 @@ func (i *Intake) supervise(ctx context.Context, service *ingest.Service, in inpu
 	if in.Target != "" {
 		f.Store = i.cfg.Objects(in.Target)
 		f.LinkFolders = func() []string { return i.cfg.View().LinkFolders(in.Target) }
+		f.Expiry = func() wire.ExpiryRules { return i.cfg.View().ExpiryRules(in.Target) }
 	}
 	i.mu.Lock()
 	i.fetchers[f] = true

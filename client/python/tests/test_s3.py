@@ -174,6 +174,23 @@ def test_s3_creates_a_bucket_for_an_admin(s3: Any, s3_agent: Agent, files: Path)
     assert '"token":"amy"' in (files / "audit").read_text()
 
 
+@pytest.mark.slow
+def test_s3_sets_and_reads_expiry_rules(s3: Any, s3_agent: Agent, files: Path) -> None:
+    rules = [{"ID": "uploads", "Filter": {"Prefix": "raw/"}, "Status": "Enabled", "Expiration": {"Days": 7}}]
+    admin = connect(s3_agent, files, "amy")
+    admin.create_bucket(Bucket="inbox")
+
+    admin.put_bucket_lifecycle_configuration(Bucket="inbox", LifecycleConfiguration={"Rules": rules})
+    assert s3.get_bucket_lifecycle_configuration(Bucket="inbox")["Rules"] == rules
+    assert "raw/=7d" in s3_agent.run("bucket", "info", "inbox")
+    assert '"folder":"raw/"' in (files / "audit").read_text()
+
+    admin.delete_bucket_lifecycle(Bucket="inbox")
+    with pytest.raises(ClientError, match="NoSuchLifecycleConfiguration"):
+        s3.get_bucket_lifecycle_configuration(Bucket="inbox")
+    admin.close()
+
+
 @pytest.mark.parametrize(
     ("name", "changes", "code"),
     [

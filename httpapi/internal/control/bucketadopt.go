@@ -38,7 +38,9 @@ func (s *Service) AdoptBucket(c *gin.Context, name wire.FrameDBID, in wire.Adopt
 
 	row, err := s.awaitStorage(c, p, result.Bucket.PersistentInstance)
 	if err == nil && in.Rebuild && row.Status.Phase == wire.PhaseReady {
-		return adopt(c, name, wire.AdoptBucket{Node: in.Node, Identity: row.Bodies.Identity}) // it only reads the report
+		reported, err := adopt(c, name, wire.AdoptBucket{Node: in.Node, Identity: row.Bodies.Identity}) // it only reads the report
+		reported.FormerExpire = result.FormerExpire
+		return reported, err
 	}
 
 	result.Bucket = BucketOf(&row)
@@ -101,6 +103,9 @@ func (s *Service) adoptHere(c *gin.Context, name wire.FrameDBID, in wire.AdoptBu
 	if err != nil {
 		return result, err
 	}
+	described := cmd.Spec.ExpiryRules()
+	cmd.Spec.Bodies.Expire = adoptedRules(described, former)
+
 	if err := s.cfg.Buckets.BeginAdoption(folder, former); err != nil {
 		return result, err
 	}
@@ -108,6 +113,7 @@ func (s *Service) adoptHere(c *gin.Context, name wire.FrameDBID, in wire.AdoptBu
 	row, err := s.proposeStorage(c, state.AdoptBucket{ID: name, Adoption: cmd.Adoption}, cmd)
 	if err == nil {
 		s.cfg.Buckets.ClaimFolder(&row)
+		result.FormerExpire = missingRules(described, row.ExpiryRules())
 	}
 	result.Bucket = BucketOf(&row)
 	return result, err

@@ -76,6 +76,12 @@ func (s *Service) UpdateBuckets(c *gin.Context, name wire.FrameDBID, in wire.Upd
 		return nil, err
 	}
 
+	if len(in.Expire) > 0 && members[0].ID == name {
+		if err := checkHasOwnRules(members[0]); err != nil {
+			return nil, err
+		}
+	}
+
 	var commands []state.UpdateStorage
 	for _, member := range members {
 		if member.Status.Phase == wire.PhaseRemoving && member.ID != name {
@@ -105,8 +111,11 @@ func (s *Service) planBucketUpdate(
 	ctx context.Context, old *wire.PersistentInstance, in wire.UpdateBucket, isOneOfMany bool,
 ) (state.UpdateStorage, error) {
 	update := wire.UpdateStorage{External: in.External, Password: in.Password, Backup: in.Backup, Copies: in.Copies}
+	if in.Size != nil || len(in.Expire) > 0 {
+		update.Bodies = &wire.UpdateBodies{Expire: in.Expire}
+	}
 	if in.Size != nil {
-		update.Bodies = &wire.UpdateBodies{Size: new(sizeOrNone(*in.Size))}
+		update.Bodies.Size = new(sizeOrNone(*in.Size))
 	}
 
 	switch {
@@ -240,7 +249,7 @@ func bucketError(err error) error {
 	}
 	return web.Respell(err, map[string]string{
 		"framedb_id": "name", "bodies.set": "name", "bodies.node": "node", "bodies.store": "store", "bodies.size": "size",
-		"bodies.identity": "identity", "bodies.engine": "engine",
+		"bodies.identity": "identity", "bodies.engine": "engine", "bodies.expire": "expire",
 	})
 }
 

@@ -219,7 +219,7 @@ func (s *Service) RestoreBackup(c *gin.Context, in *wire.RestoreBackup) (web.Rep
 		return web.Reply{}, web.Respell(err, map[string]string{"framedb_id": field})
 	}
 	opts := backup.RestoreOptions{Selection: selectionOf(in.Prefixes, in.Keys), Overwrite: in.Overwrite, IgnoreExpiry: in.IgnoreExpiry}
-	opts.Links = s.cfg.View().LinkFolders(to)
+	opts.Links, opts.Expiry = s.cfg.View().LinkFolders(to), s.cfg.View().ExpiryRules(to)
 	row, found := s.cfg.View().Persistent(to)
 	isBucket := found && row.Bodies != nil && s.cfg.Buckets != nil
 	if isBucket {

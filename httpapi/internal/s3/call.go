@@ -53,6 +53,8 @@ type call struct {
 	status  int         // 0 until the response has begun
 	waiting bool        // the response has begun with spaces, and its document is still to come
 	deleted []string    // for the audit log
+	// rules are the changes of expiry rules that the call asks for, for the audit log.
+	rules wire.ExpiryRules
 	// addsBucket is true if the call asks for a bucket that does not exist, which the audit log records.
 	addsBucket bool
 }

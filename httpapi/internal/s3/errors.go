@@ -45,6 +45,7 @@ var (
 	missingContentLength  = code{"MissingContentLength", http.StatusLengthRequired}
 	noSuchBucket          = code{"NoSuchBucket", http.StatusNotFound}
 	noSuchKey             = code{"NoSuchKey", http.StatusNotFound}
+	noSuchLifecycle       = code{"NoSuchLifecycleConfiguration", http.StatusNotFound}
 	noSuchUpload          = code{"NoSuchUpload", http.StatusNotFound}
 	notImplemented        = code{"NotImplemented", http.StatusNotImplemented}
 	operationAborted      = code{"OperationAborted", http.StatusConflict}

@@ -46,6 +46,9 @@ var (
 var operations = []operation{
 	{"ListBuckets", http.MethodGet, onService, "", false, []string{"prefix", "max-buckets", "continuation-token"}, (*call).listBuckets},
 	{"HeadBucket", http.MethodHead, onBucket, "", false, nil, (*call).headBucket},
+	{"PutBucketLifecycleConfiguration", http.MethodPut, onBucket, "lifecycle", false, nil, (*call).putLifecycle},
+	{"GetBucketLifecycleConfiguration", http.MethodGet, onBucket, "lifecycle", false, nil, (*call).getLifecycle},
+	{"DeleteBucketLifecycle", http.MethodDelete, onBucket, "lifecycle", false, nil, (*call).deleteLifecycle},
 	{"CreateBucket", http.MethodPut, onBucket, "", false, nil, (*call).createBucket},
 	{"GetBucketLocation", http.MethodGet, onBucket, "location", false, nil, (*call).getBucketLocation},
 	{"GetBucketVersioning", http.MethodGet, onBucket, "versioning", false, nil, (*call).getBucketVersioning},
@@ -94,6 +97,9 @@ func (op *operation) role() web.Role {
 	if op.method == http.MethodGet || op.method == http.MethodHead {
 		return web.Reader
 	}
+	if op.selector == "lifecycle" {
+		return web.Admin
+	}
 	return web.Writer
 }
 
@@ -117,7 +123,9 @@ func (op *operation) countsAs() traffic.Operation {
 }
 
 // deletes reports whether the call belongs in the audit log.
-func (op *operation) deletes() bool { return op.method == http.MethodDelete || op.selector == "delete" }
+func (op *operation) deletes() bool {
+	return op.method == http.MethodDelete || op.selector == "delete" || op.role() == web.Admin
+}
 
 // checkSupported rejects what the call does not understand. S3 selects most calls by a query
 // parameter, so an unknown one may mean another call: PUT key?acl must not write the object.

@@ -122,6 +122,8 @@ func (c *call) run() (err error) {
 		return notImplemented.errorf("FrameDB does not support this %.16s call", c.r.Method)
 	case c.caller.Role < c.op.role():
 		return accessDenied.errorf("%s needs the role %s, and %s", c.op.name, c.op.role(), c.caller.Describe())
+	case c.op.role() == web.Admin && !c.caller.IsVouchedFor(c.r):
+		return accessDenied.errorf("a caller on another machine needs an admin's token for %s: sign with such a token", c.op.name)
 	}
 	if err := cmp.Or(c.op.checkSupported(c.r.Header, c.query), c.cfg.Web.CheckReady()); err != nil {
 		return err
@@ -192,6 +194,9 @@ func (c *call) audit() {
 	}
 	if c.deleted != nil {
 		request["deleted"] = c.deleted
+	}
+	if c.rules != nil {
+		request["expire"] = c.rules
 	}
 	c.cfg.Web.Audit(c.r, c.caller.Name, request, c.status)
 }

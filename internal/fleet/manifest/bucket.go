@@ -22,6 +22,8 @@ type bucket struct {
 	Copies   int                   `json:"copies,omitempty"`
 	External *wire.ExternalStorage `json:"external,omitempty"`
 	Backup   *wire.BackupPlan      `json:"backup,omitempty"`
+	// Expire has the age of each folder's rule, such as 7d.
+	Expire map[string]string `json:"expire,omitempty"`
 	// PasswordFile is relative to the manifest's directory.
 	PasswordFile string `json:"password_file,omitempty"`
 
@@ -63,6 +65,7 @@ func (b *bucket) instance(id wire.FrameDBID, node wire.NodeName) storage {
 	if b.EachNode {
 		bodies.Set = b.Name
 	}
+	bodies.Expire, _ = b.rules() // validate reports the error
 
 	spec := normalizeStorage(wire.StorageSpec{
 		NodeTag: b.NodeTag, Bodies: bodies, External: b.External, Backup: b.Backup, Exclusive: true, Copies: b.Copies,
@@ -79,6 +82,8 @@ func bucketOf(p *wire.PersistentInstance) bucket {
 		Name: cmp.Or(bodies.Set, p.ID), NodeTag: spec.NodeTag, EachNode: bodies.Set != "", Store: bodies.Store, Size: yamlfile.WithUnit(bodies.Size),
 		External: spec.External, Backup: spec.Backup, Parameters: spec.Parameters, Kubernetes: spec.Kubernetes, Copies: spec.Copies,
 	}
+
+	b.Expire = agesOf(bodies.Expire)
 
 	defaults := normalizeStorage(wire.StorageSpec{})
 	if spec.StorageSize != defaults.StorageSize {

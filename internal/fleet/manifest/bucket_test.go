@@ -171,3 +171,42 @@ func TestEntriesKeepTheirTagOnARelabeledNode(t *testing.T) {
 		}
 	}
 }
+
+func TestExpiryRulesSurviveExportAndApply(t *testing.T) {
+	withRules := func() *Deployment {
+		d := withBuckets()
+		d.storage[1].Bodies.Expire = wire.ExpiryRules{{Folder: "*", AgeMS: 90 * 86_400_000, ID: "from S3"}, {Folder: "raw/", AgeMS: 90_000}}
+		return d
+	}
+
+	m, _ := withRules().Export()
+	text, err := m.YAML()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if plan, err := planOf(t, string(text), withRules(), true); err != nil || len(plan.Changes) != 0 {
+		t.Errorf("got %v and %v for\n%s\nwant no change", plan, err, text)
+	}
+
+	for rules, want := range map[string]string{
+		"{}":                       "[update bucket one: expire] with 0 risks",
+		"{'*': 90d, raw/: 1m30s}":  "[]",
+		"{'*': 91d, raw/: 1m}":     "[update bucket one: expire] with 1 risks",
+		"{raw: 7d}":                "end it with a slash",
+		"{raw/: soon}":             "is not an age",
+		"{'*': 90d, keep/: never}": "cannot be an exception",
+	} {
+		plan, err := planOf(t, "buckets: [{name: one, size: 5Gi, expire: "+rules+"}]", withRules(), false)
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = fmt.Sprint(plan.Changes)
+		}
+		if err == nil && len(plan.Changes) > 0 {
+			got += fmt.Sprintf(" with %d risks", len(plan.Changes[0].risks))
+		}
+
+		if !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %s", rules, got, want)
+		}
+	}
+}

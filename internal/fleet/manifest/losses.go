@@ -218,6 +218,8 @@ func limitOf(spec wire.StorageSpec) (field string, bytes int64) {
 }
 
 func storageRisks(id wire.FrameDBID, old, wanted wire.StorageSpec) (risks []risk) {
+	risks = ruleRisks(id, old.ExpiryRules(), wanted.ExpiryRules())
+
 	field, size := limitOf(wanted)
 	if _, before := limitOf(old); size < before {
 		risks = append(risks, risk{field, func(ctx context.Context, inv *inventory) (string, error) {

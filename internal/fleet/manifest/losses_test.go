@@ -41,6 +41,7 @@ func stored() Data {
 		content["db"] = append(content["db"], objects.Info{Key: objects.Key(fmt.Sprintf("recordings/cam/2026-12-25/10/00-0%d.000.ts", n)), Size: 100 << 20})
 	}
 	content["wide"], content["files"] = content["db"], content["db"]
+	content["files"] = slices.Concat(content["files"], []objects.Info{{Key: "raw/a", Modified: time.Unix(1, 0)}})
 	content["b"] = []objects.Info{{Key: "g.cam?0?0__1__8x8"}, {Key: "g.cam?0?0__2__8x8"}}
 	return Data{
 		Objects: func(_ context.Context, id wire.FrameDBID) (*objects.Store, error) {
@@ -128,6 +129,7 @@ var lossCases = map[string]string{
 	"storage: [{framedb_id: lost, node_tag: t, backup: {schedule: '@daily', target: s3, keep: 1}}]": "backup.keep deletes 3 backups after the next one",
 
 	"buckets: [{name: files, node_tag: t, size: 500MiB}]":                                      "size deletes 6 segments of recordings, of average size",
+	"buckets: [{name: files, node_tag: t, expire: {raw/: 7d}}]":                                "expire.raw/ deletes 1 object now, and 0 more at that age",
 	"buckets: [{name: files, node_tag: t, size: 2G, storage_size: 500Mi}]":                     "",
 	"buckets: [{name: files, node_tag: t, backup: {schedule: '@daily', target: s3, keep: 2}}]": "backup.keep deletes 2 backups after the next one",
 }

@@ -111,6 +111,10 @@ func (b *bucket) validate() error {
 		return invalid("external.database", "each bucket of a set needs a database of its own: leave the name out")
 	}
 
+	if _, err := b.rules(); err != nil {
+		return inField("expire", err)
+	}
+
 	s := b.instance(b.Name, b.Node)
 	err := s.Validate()
 	if err == nil {

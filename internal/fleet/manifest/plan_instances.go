@@ -216,16 +216,17 @@ func (p *planner) updateStorage(e entry, old wire.StorageSpec, s storage) {
 	if !s.HasCopies() {
 		s.Copies = old.Copies
 	}
-	values := changedValues(old, s.StorageSpec)
+	values := changedValues(withoutRules(old), withoutRules(s.StorageSpec))
 	for i := range values {
 		values[i].Field = inBucket(values[i].Field)
 	}
+	values = append(values, changedRules(old.ExpiryRules(), s.ExpiryRules())...)
 	fields := fieldsOf(values)
 	u := wire.UpdateStorage{StorageSize: new(yamlfile.WithUnit(s.StorageSize)), Replicas: &s.Replicas, External: s.External, Exclusive: &s.Exclusive,
 		Copies: s.Copies, Kubernetes: &s.Kubernetes,
 		Parameters: &wire.StorageParameters{PD: orEmpty(s.Parameters.PD), TiKV: orEmpty(s.Parameters.TiKV), TiDB: orEmpty(s.Parameters.TiDB)}}
 	if s.Bodies != nil {
-		u.Bodies = &wire.UpdateBodies{Size: new(yamlfile.WithUnit(s.Bodies.Size))}
+		u.Bodies = &wire.UpdateBodies{Size: new(yamlfile.WithUnit(s.Bodies.Size)), Expire: s.Bodies.Expire.Replacing(old.ExpiryRules())}
 	}
 	if slices.Contains(fields, "backup") && p.check(e, p.checkBackup(s.Backup)) {
 		u.Backup = cmp.Or(s.Backup, &wire.BackupPlan{})

@@ -138,7 +138,7 @@ func (r *restoreRun) restoreTogether(ctx context.Context, catalog bodies.Batches
 		case isDone[e.Key], isExpired, r.opts.Links.folderOf(e.Key) != "":
 		case !exists:
 			missing = append(missing, e)
-		case !found.Damaged && matchesBackup(found.Info, e.Info):
+		case !found.Damaged && matchesBackup(found.Info, e.Info) && !r.isUnderRule(e.Key):
 			same = append(same, e)
 		}
 	}

@@ -93,6 +93,14 @@ func TestPacks(t *testing.T) {
 		}
 		expect(t, to.Store, resultKey(1), []byte("newer"))
 
+		// Only a put makes an object young again.
+		underRule := inBatches(to)
+		underRule.Selection.Keys = []objects.Key{"large", resultKey(1), resultKey(2)}
+		underRule.Expiry = wire.ExpiryRules{{Folder: wire.WholeBucket, AgeMS: 1000}}
+		if got := restore(t, repo, "first", to.Store, underRule); got.Kept != 1 || got.Objects != 2 {
+			t.Errorf("under a rule: got %+v, want one object kept, and two restored", got)
+		}
+
 		redis, _ := newRedis(t)
 		restore(t, repo, "first", redis, backup.RestoreOptions{Selection: backup.Selection{Keys: []objects.Key{resultKey(7)}}})
 		expect(t, redis, resultKey(7), resultData(7))

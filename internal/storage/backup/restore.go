@@ -29,6 +29,9 @@ type RestoreOptions struct {
 	IgnoreExpiry bool
 	// Links are those of the destination. Objects in their folders cannot be restored.
 	Links Links
+	// Expiry has the destination's rules. An object that they cover is written even if it is there
+	// already, so that its age counts from the restore.
+	Expiry wire.ExpiryRules
 	// Parallel and Progress are as in Options.
 	Parallel int
 	Progress func(Progress)
@@ -274,7 +277,10 @@ func (r *restoreRun) restoreObject(ctx context.Context, e Entry, pack *packReade
 	existing, err := r.store.Stat(ctx, e.Key)
 	switch {
 	case err == nil && matchesBackup(existing, e.Info) && !r.needsRepair(ctx, e):
-		return outcomeSame, nil
+		if !r.isUnderRule(e.Key) {
+			return outcomeSame, nil
+		}
+		cond = objects.Condition{IfMatch: []objects.Sum{e.Sum}}
 	case err == nil && !r.opts.Overwrite && bodies.IsBare(existing) && existing.Sum == e.Sum:
 		cond = objects.Condition{IfMatch: []objects.Sum{e.Sum}}
 	case err == nil && !r.opts.Overwrite:
@@ -304,6 +310,11 @@ func (r *restoreRun) restoreObject(ctx context.Context, e Entry, pack *packReade
 		return outcomeKept, nil // created since Stat
 	}
 	return outcomeWritten, err
+}
+
+func (r *restoreRun) isUnderRule(key objects.Key) bool {
+	_, isCovered := r.opts.Expiry.Covering(string(key))
+	return isCovered
 }
 
 // needsRepair reads an object that is to be overwritten by its key. Stat does not see all damage.

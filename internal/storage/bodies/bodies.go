@@ -147,6 +147,7 @@ type Entry struct {
 type Catalog interface {
 	Batches
 	Checker
+	Expirer
 	Relinker
 	Watcher
 

@@ -163,12 +163,17 @@ func (b *Backend) expireIn(ctx context.Context, tx *sql.Tx, keys []string, until
 		return nil, err
 	}
 	metas = slices.DeleteFunc(metas, func(m listed) bool { return !m.expired(min(now, until)) })
+	return metas, b.dropExpired(ctx, tx, metas, now)
+}
+
+// dropExpired deletes up to expireBatch objects whose metadata the transaction has locked.
+func (b *Backend) dropExpired(ctx context.Context, tx *sql.Tx, metas []listed, now int64) error {
 	if len(metas) == 0 {
-		return nil, nil
+		return nil
 	}
 	rows, err := b.lockRows(ctx, tx, metas)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	var dropMetas, dropRows []any
 	var traces [][]byte
@@ -178,7 +183,7 @@ func (b *Backend) expireIn(ctx context.Context, tx *sql.Tx, keys []string, until
 		freed += m.size
 		h := lockedKey{b: b, tx: tx, key: objects.Key(m.key), now: now, meta: m.meta}
 		if err := h.retireParts(ctx); err != nil {
-			return nil, err
+			return err
 		}
 		dropMetas = append(dropMetas, []byte(m.key))
 		// No other program writes into a bucket, so a changed row is damaged. It must not stay as a foreign one.
@@ -188,16 +193,16 @@ func (b *Backend) expireIn(ctx context.Context, tx *sql.Tx, keys []string, until
 	}
 	if len(dropRows) > 0 {
 		if _, err := tx.ExecContext(ctx, b.sql("DELETE FROM data_table WHERE `key` "+inList(dropRows)), dropRows...); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	if _, err = tx.ExecContext(ctx, b.sql("DELETE FROM framedb_objects WHERE k "+inList(dropMetas)), dropMetas...); err != nil {
-		return nil, err
+		return err
 	}
 	if err := b.leaveTraces(ctx, tx, now, traces...); err != nil {
-		return nil, err
+		return err
 	}
-	return metas, b.account(ctx, tx, -freed)
+	return b.account(ctx, tx, -freed)
 }
 
 // lockRows locks and describes the rows that have exactly the keys of metas.

@@ -1,8 +1,10 @@
 package fleet
 
 import (
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -109,4 +111,30 @@ func TestRecordingExpiresByTheTimeOfMostAgents(t *testing.T) {
 		}
 		return err
 	})
+}
+
+// The database is in the agent, and so has its clock.
+func TestExpiryRuleWaitsAfterAJumpOfTheClock(t *testing.T) {
+	t.Parallel()
+	clock := clocktest.New(t)
+	a := agenttest.Start(t, append(clock.Env, agenttest.WithoutMariaDB)...)
+	file := agenttest.File(t, "bytes")
+
+	a.Framedb("bucket create inbox", 0)
+	a.Framedb("object put inbox/raw/a "+file, 0)
+	a.Framedb("object put inbox/tmp/a "+file, 0)
+	a.Framedb("bucket update inbox --expire tmp/=1s", 0)
+	a.AwaitOutput("object stat inbox/tmp/a", 3)
+
+	clock.Set(twoDays)
+	a.Framedb("bucket update inbox --expire raw/=1d", 0)
+	polltest.Eventually(t, func() error {
+		for line := range strings.Lines(a.Log.All()) {
+			if agenttest.ContainsAll(line, "waits until the clock can be trusted", "raw/=1d") == nil {
+				return nil
+			}
+		}
+		return errors.New("the rule has not met the clock")
+	})
+	a.Framedb("object stat inbox/raw/a", 0)
 }

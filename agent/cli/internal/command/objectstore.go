@@ -20,6 +20,8 @@ type ObjectStore struct {
 	REST *reststore.Backend
 	// IsCluster is set for a cluster or its member. It stays false if the token may not see the instance's kind.
 	IsCluster bool
+	// Row is that of a persistent instance, if the token may see it.
+	Row *wire.PersistentInstance
 }
 
 // OpenObjects connects directly to the database if it accepts the password from the
@@ -29,6 +31,10 @@ func (s *Session) OpenObjects(ctx context.Context, id wire.FrameDBID) (ObjectSto
 	indirect := ObjectStore{Store: objects.New(rest), ID: id, REST: rest}
 
 	row, err := s.Client.PersistentInstance(ctx, id)
+	if err == nil {
+		indirect.Row = &row
+	}
+
 	switch {
 	case errors.Is(err, wire.ErrForbidden):
 		return indirect, nil
@@ -50,7 +56,7 @@ func (s *Session) OpenObjects(ctx context.Context, id wire.FrameDBID) (ObjectSto
 	if errors.Is(err, wire.ErrForbidden) {
 		return indirect, nil
 	}
-	return ObjectStore{Store: store, ID: id, IsCluster: isCluster}, err
+	return ObjectStore{Store: store, ID: id, IsCluster: isCluster, Row: indirect.Row}, err
 }
 
 // AnyAgent begins the URLs of TransferClient, which chooses the agent.

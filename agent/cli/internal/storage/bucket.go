@@ -79,6 +79,7 @@ func bucketDetails(s *command.Session, all *[]wire.Bucket) {
 		t.Row("Set", b.Bodies.Set)
 		t.Row("Database", command.JoinSet(" ", string(b.Status.Engine), b.Status.Version))
 		t.Row("Backup", backupLine(&b.PersistentInstance))
+		t.Row("Expire", rulesLine(b.ExpiryRules()))
 		t.Row("Owner", b.Status.Owner)
 		t.Flush()
 

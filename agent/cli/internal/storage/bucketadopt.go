@@ -70,6 +70,7 @@ func adoptBucket(ctx context.Context, s *command.Session, name wire.FrameDBID, a
 	if err != nil {
 		return err
 	}
+	noteFormerRules(s, &adopted)
 	if adopt.Rebuild {
 		return awaitRebuild(ctx, s, adopted, wait)
 	}

@@ -1,9 +1,11 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 
@@ -177,12 +179,18 @@ func printBuckets(ctx context.Context, s *command.Session, verb string, name wir
 
 func bucketUpdate(a *command.App) *cobra.Command {
 	var o bucketFlags
+	var rules []string
 	cmd := &cobra.Command{
 		Use:   "update NAME",
 		Short: "Change the settings of a bucket",
 		Long: `Change the settings of a bucket; omitted settings are unchanged. The name of a set
-stands for all its members, each of which gets the whole --size.`,
+stands for all its members, each of which gets the whole --size.
+
+--expire deletes the objects of a folder once they have reached an age since their last
+put, also those that exist already. A new or shorter rule first counts them, and asks
+for confirmation if stdin is a terminal.`,
 		Example: "  framedb bucket update corpus --size 2Ti\n  framedb bucket update corpus --size none\n" +
+			"  framedb bucket update inbox --expire raw/=7d --expire tmp/=1h\n" +
 			"  framedb bucket update corpus --backup '0 3 * * *' --backup-target s3 --backup-keep 7",
 		ValidArgsFunction: a.CompleteFrom(1, command.BucketNames, nil),
 		RunE: a.Run(func(ctx context.Context, s *command.Session, args []string) error {
@@ -190,14 +198,26 @@ stands for all its members, each of which gets the whole --size.`,
 			if err != nil {
 				return err
 			}
-			if u == (wire.UpdateBucket{}) {
+			if u.Expire, err = parseRules(rules); err != nil {
+				return command.Usage(s.Cmd, err)
+			}
+			if reflect.ValueOf(u).IsZero() {
 				return command.Usagef(s.Cmd, "give at least one setting to change")
 			}
 
 			name := wire.FrameDBID(args[0])
+			if u.Expire != nil {
+				if err := confirmRules(ctx, s, name, u.Expire); err != nil {
+					return err
+				}
+			}
+
 			buckets, err := s.Client.UpdateBucket(ctx, name, u, 0)
 			if err != nil {
 				return err
+			}
+			if u.Expire != nil {
+				s.Note("the rules of %s: %s", name, cmp.Or(rulesLine(buckets[0].ExpiryRules()), "none"))
 			}
 			return printBuckets(ctx, s, "changing", name, buckets, o.wait)
 		}),
@@ -205,6 +225,8 @@ stands for all its members, each of which gets the whole --size.`,
 
 	o.add(cmd)
 	cmd.Flags().BoolVar(&o.noBackup, "no-backup", false, "stop scheduled backups; existing ones are kept")
+	cmd.Flags().StringArrayVar(&rules, "expire", nil,
+		"a rule `FOLDER/=AGE`, such as raw/=7d; the folder * is the whole bucket, and the age never removes a rule; may be repeated")
 	return cmd
 }
 

@@ -270,12 +270,21 @@ func copyObjects(ctx context.Context, s *command.Session, from, to string, cond 
 	if err != nil {
 		return err
 	}
+
+	var rules wire.ExpiryRules
+	if len(stored) > 0 && !cond.IfAbsent {
+		if rules, err = rulesOf(ctx, s, out); err != nil {
+			return err
+		}
+	}
+
 	t := newTransfer(s, "copying", "copied", len(list), totalSize(list))
 	t.noteStored(dst.ID, stored)
 	eachObject(ctx, t, parallel, list, func(ctx context.Context, o objects.Info) {
 		key := objects.Key(dst.Key + strings.TrimPrefix(string(o.Key), src.Key))
 		m := TransferResult{Object: string(dst.ID) + "/" + string(key), From: string(src.ID) + "/" + string(o.Key)}
-		if existing := stored[key]; objectdir.HasSum(o) && !existing.Damaged && existing.Sum == o.Sum && existing.Size == o.Size {
+		_, ages := rules.Covering(string(key))
+		if existing := stored[key]; !ages && objectdir.HasSum(o) && !existing.Damaged && existing.Sum == o.Sum && existing.Size == o.Size {
 			m.Size, m.Sum, m.Skipped = &o.Size, &o.Sum, true
 			t.count(o.Size)
 			t.end(m, nil)

@@ -19,12 +19,14 @@ import (
 
 	"github.com/framedb/framedb/agent/cli/internal/command"
 	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/objectdir"
 	"github.com/framedb/framedb/internal/text/shell"
 )
 
 // objectPut holds the flags of object put.
 type objectPut struct {
+	rules       wire.ExpiryRules // of the destination
 	contentType string
 	meta        map[string]string
 	ttl         time.Duration
@@ -104,6 +106,12 @@ func putObjects(ctx context.Context, s *command.Session, object, file string, o 
 			return err
 		}
 	}
+	if len(stored) > 0 && !o.ifAbsent {
+		if o.rules, err = rulesOf(ctx, s, at); err != nil {
+			return err
+		}
+	}
+
 	var total int64
 	for _, src := range sources {
 		if total += src.size; src.size < 0 {
@@ -255,6 +263,10 @@ func typeByName(src source) string {
 // describes reports whether a listed object has the size and the metadata that a put of src
 // asks for. It ignores what the put would only guess, and what the S3 endpoint records.
 func (o objectPut) describes(info objects.Info, src source) bool {
+	if _, ages := o.rules.Covering(string(info.Key)); ages {
+		return false
+	}
+
 	user := maps.Clone(info.User)
 	maps.DeleteFunc(user, func(name, _ string) bool { return strings.HasPrefix(name, s3Metadata) })
 	return objectdir.HasSum(info) && info.Size == src.size && o.ttl == 0 && info.Expires.IsZero() && maps.Equal(user, o.meta) &&
