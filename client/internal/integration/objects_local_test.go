@@ -93,6 +93,46 @@ func TestLocalObject(t *testing.T) {
 		}
 	})
 
+	t.Run("gives a folder as a directory", func(t *testing.T) {
+		want := map[string][]byte{"config.json": data[:2], "sub dir/weights [1].bin": data}
+		for name, content := range want {
+			a.put("corpus", objects.Key("llm/v1/"+name), content)
+		}
+		a.put("corpus", "llm/v1/", nil)
+		a.put("corpus", "llm/v10/other", nil)
+
+		for _, unguarded := range []bool{false, true} {
+			f, err := c.LocalFolder(t.Context(), "corpus", "llm/v1/", client.LocalOptions{Unguarded: unguarded})
+			if err != nil {
+				t.Fatal(err)
+			}
+			for name, content := range want {
+				if got, err := os.ReadFile(filepath.Join(f.Path, name)); !bytes.Equal(got, content) {
+					t.Errorf("%s: got %d bytes and %v, want %d", name, len(got), err, len(content))
+				}
+			}
+			if entries, err := os.ReadDir(f.Path); len(entries) != len(want) {
+				t.Errorf("got %v and %v, want %d entries", entries, err, len(want))
+			}
+
+			f.Close()
+			if _, err := os.Stat(f.Path); err == nil {
+				t.Errorf("%s remains after Close", f.Path)
+			}
+		}
+
+		for _, key := range []objects.Key{"odd/1/a", "odd/1/a/b", "odd/2//absolute", "odd/3/bytes/"} {
+			a.put("corpus", key, data[:1])
+		}
+		for folder, want := range map[string]error{
+			"odd/1/": wire.ErrConflict, "odd/2/": wire.ErrConflict, "odd/3/": wire.ErrConflict, "none/": wire.ErrNotFound, "llm": wire.ErrInvalidArgument,
+		} {
+			if _, err := c.LocalFolder(t.Context(), "corpus", folder, client.LocalOptions{}); !errors.Is(err, want) {
+				t.Errorf("%s: got %v, want %v", folder, err, want)
+			}
+		}
+	})
+
 	t.Run("has a path that changes neither the body nor the cache", func(t *testing.T) {
 		for _, id := range []wire.FrameDBID{"corpus", "archive"} {
 			a.put(id, "written", data)

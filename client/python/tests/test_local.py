@@ -185,3 +185,31 @@ def test_local_unguarded_serves_another_user(db: framedb.FrameDB, agent: Agent, 
         command = [sys.executable, "-c", OTHER_USER, f"unix://{shared}/agent.sock", instance, str(dumpable)]
         output = subprocess.run(command, env={**os.environ, "TMPDIR": shared}, stdout=subprocess.PIPE, check=True)
     assert output.stdout == b"copy" + (b"link" if dumpable else b"copy") + DATA
+
+
+@pytest.mark.parametrize("unguarded", [False, True])
+def test_local_gives_a_folder_as_a_directory(corpus: framedb.Objects, temporary: Path, unguarded: bool) -> None:
+    want = {"config.json": b"{}", "sub dir/weights [1].bin": DATA, "empty": b""}
+    for name, data in {**want, "marker/": b"", "": b""}.items():
+        corpus.put(f"llm/v1/{name}", data)
+    corpus.put("llm/v10/other", b"x")
+
+    with corpus.local("llm/v1/", unguarded=unguarded) as folder:
+        corpus.put("llm/v1/sub dir/weights [1].bin", b"newer")
+        files = [path for path in Path(folder).rglob("*") if path.is_file()]
+        assert {str(path.relative_to(folder)): path.read_bytes() for path in files} == want
+        assert Path(folder, "marker").is_dir()
+    assert not list(temporary.iterdir())
+
+
+@pytest.mark.parametrize("names", [["a", "a/b"], ["/absolute"], ["a//b"], ["bytes/"]])
+def test_local_refuses_keys_that_are_no_paths(corpus: framedb.Objects, temporary: Path, names: list[str]) -> None:
+    folder = f"odd/{len(names[-1])}/"
+    for name in names:
+        corpus.put(folder + name, b"x")
+
+    with pytest.raises(framedb.ConflictError, match="cannot be a path"), corpus.local(folder):
+        pass
+    with pytest.raises(framedb.NotFoundError), corpus.local("missing/"):
+        pass
+    assert not list(temporary.iterdir())

@@ -295,6 +295,8 @@ class Objects:
 
         A linked file differs on a node that has its directory: the path is the original, which a write changes.
 
+        A key that ends with a slash, such as "llm/v1/", gives a directory with such a path for each object below it.
+
         `unguarded` avoids the copy for a caller that only reads, and does not resolve links. A write to such a path
         can destroy the stored object.
 
@@ -302,6 +304,15 @@ class Objects:
         temporary folder is full.
         """
         from .local import placed, temporary_path, write  # it imports tempfile, which few programs need
+        from .local_folder import local_folder
+
+        check_key(key)
+        if key.endswith("/"):
+            if checksum:
+                raise invalid("checksum", "a folder has none: omit it")
+            with local_folder(key, self.list(key), partial(self.local, unguarded=unguarded)) as directory:
+                yield directory
+            return
 
         found = self._find_file(key, checksum, "fetch")
         with found.file or contextlib.nullcontext(), contextlib.ExitStack() as resources:
