@@ -79,7 +79,7 @@ func backupRestore(a *command.App) *cobra.Command {
 other. Existing objects that differ are kept unless --overwrite is given; objects
 that are not in the backup stay as they are. Repeat an interrupted restore to resume
 it. Objects that are damaged in the backup are named, and the command fails after it
-has restored all others.`,
+has restored all others. The NAME latest stands for the newest complete backup.`,
 		Example: "  framedb backup restore archive before-upgrade\n  framedb backup restore archive before-upgrade --to corpus --prefix crops/ --overwrite",
 	}, func(ctx context.Context, s *command.Session, target wire.BackupTargetName, args []string) error {
 		in.Target = target
@@ -91,10 +91,14 @@ has restored all others.`,
 			in.To = directory.Bucket
 		}
 
+		name, err := resolveBackup(ctx, s, wire.FrameDBID(args[0]), target, wire.BackupName(args[1]))
+		if err != nil {
+			return err
+		}
 		s.NoteOutages(ctx, cmp.Or(in.To, wire.FrameDBID(args[0])))
 
 		draw, done := progressBar(s, "restoring")
-		report, err := s.Client.RestoreBackup(ctx, wire.FrameDBID(args[0]), wire.BackupName(args[1]), in, draw)
+		report, err := s.Client.RestoreBackup(ctx, wire.FrameDBID(args[0]), name, in, draw)
 		done()
 		if err != nil && report.Lost == 0 {
 			return err
