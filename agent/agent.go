@@ -222,6 +222,7 @@ func (a *agent) start(ctx context.Context) error {
 		openConsumers,
 		openGossip,
 		publishRoom,
+		publishDiskFree,
 		openMover,
 		startActors,
 		sweepDeletedNodes,

@@ -85,6 +85,9 @@ func (a *agent) members() []wire.Member {
 			continue // the agent was removed, but gossip still lists dead members
 		}
 		all[m.Name] = &wire.Member{Name: m.Name, Address: m.Meta.API, Gossip: m.Addr, Alive: m.Alive, Version: m.Meta.Version, DataFormat: feature.DataFormat(feature.Level(m.Meta.Fields))}
+		if m.Alive && m.Meta.DiskFreeMiB > 0 {
+			all[m.Name].DiskFree = new(m.Meta.DiskFreeMiB << 20)
+		}
 	}
 	for _, n := range view.Nodes() {
 		m := all[n.Name]

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"net"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -27,6 +28,8 @@ type Meta struct {
 	FilesRoomMiB int64 `json:"b,omitempty"`
 	// LastRoomMiB is like RoomMiB, with the part of storage_min_free that one member of three may use.
 	LastRoomMiB int64 `json:"l,omitempty"`
+	// DiskFreeMiB is about what is free on the disk of its buckets. It is 0 until that was measured.
+	DiskFreeMiB int64 `json:"d,omitempty"`
 }
 
 // sameHost stands for the host of Meta.Raft in the encoding if Meta.API has the same host.
@@ -64,7 +67,10 @@ func decodeMeta(b []byte) Meta {
 }
 
 // nodeMeta is a memberlist delegate that provides only metadata.
-type nodeMeta struct{ encoded atomic.Pointer[[]byte] }
+type nodeMeta struct {
+	encoded  atomic.Pointer[[]byte]
+	changing sync.Mutex // orders the calls of publish
+}
 
 var _ memberlist.Delegate = (*nodeMeta)(nil)
 
@@ -83,10 +89,22 @@ func (m *nodeMeta) set(meta Meta) error {
 }
 
 // SetRoom publishes a new Meta.RoomMiB, Meta.FilesRoomMiB and Meta.LastRoomMiB in the background.
-// It must not be called concurrently with itself, Leave or Close.
+// It must not be called concurrently with Leave or Close.
 func (c *Cluster) SetRoom(mib, filesMiB, lastMiB int64) {
+	c.publish(func(meta *Meta) { meta.RoomMiB, meta.FilesRoomMiB, meta.LastRoomMiB = mib, filesMiB, lastMiB })
+}
+
+// SetDiskFree is like SetRoom, for Meta.DiskFreeMiB.
+func (c *Cluster) SetDiskFree(mib int64) {
+	c.publish(func(meta *Meta) { meta.DiskFreeMiB = max(mib, 1) })
+}
+
+func (c *Cluster) publish(change func(*Meta)) {
+	c.meta.changing.Lock()
+	defer c.meta.changing.Unlock()
+
 	meta := decodeMeta(c.meta.NodeMeta(0))
-	meta.RoomMiB, meta.FilesRoomMiB, meta.LastRoomMiB = mib, filesMiB, lastMiB
+	change(&meta)
 	if err := c.meta.set(meta); err != nil {
 		c.log.Warn("the node's room cannot be published", "err", err)
 		return

@@ -15,6 +15,8 @@ func TestExpiryRuleDeletesOnAnAgent(t *testing.T) {
 	a.Framedb("bucket create inbox", 0)
 	a.AwaitEngine("inbox", wire.EngineSQLite)
 
+	a.AwaitOutput("node list -o json", 0, "disk_free")
+
 	file := agenttest.File(t, "bytes")
 	for _, key := range []string{"raw/a", "raw2/a", "kept/a"} {
 		a.Framedb("object put inbox/"+key+" "+file, 0)

@@ -22,12 +22,20 @@ func nodeCommand(a *command.App) *cobra.Command {
 // with its agent's state in gossip and Raft.
 type nodeRow struct {
 	wire.Node
-	Alive  bool `json:"alive"`
-	Voter  bool `json:"voter"`
-	Leader bool `json:"leader"`
-	Owned  int  `json:"owned"`
+	Alive    bool   `json:"alive"`
+	Voter    bool   `json:"voter"`
+	Leader   bool   `json:"leader"`
+	Owned    int    `json:"owned"`
+	DiskFree *int64 `json:"disk_free,omitempty"`
 
 	drained bool
+}
+
+func (r *nodeRow) freeDisk() string {
+	if r.DiskFree == nil {
+		return ""
+	}
+	return command.FormatBytes(*r.DiskFree)
 }
 
 func (r *nodeRow) state() string {
@@ -69,15 +77,16 @@ func nodeRows(nodes []wire.Node, members []wire.Member) []nodeRow {
 			row.Node = wire.Node{Name: m.Name, Address: m.Address, Tags: command.NotNil(m.Tags), Draining: m.Draining, Version: m.Version}
 		}
 		row.Alive, row.Voter, row.Leader, row.Owned = m.Alive, m.Voter, m.Leader, m.Owned
+		row.DiskFree = m.DiskFree
 		byName[m.Name] = row
 	}
 	return slices.SortedFunc(maps.Values(byName), func(a, b nodeRow) int { return cmp.Compare(a.Name, b.Name) })
 }
 
 func nodeTable(s *command.Session, rows []nodeRow) {
-	t := command.NewTable(s.Out, "NODE", "ADDRESS", "TAGS", "LABEL", "STATE", "RAFT", "OWNED", "VERSION")
+	t := command.NewTable(s.Out, "NODE", "ADDRESS", "TAGS", "LABEL", "STATE", "RAFT", "OWNED", "VERSION", "FREE DISK")
 	for _, r := range rows {
-		t.Row(r.Name, r.Address, command.Join(r.Tags), r.Label, r.state(), RaftRole(r.Leader, r.Voter), r.Owned, r.Version)
+		t.Row(r.Name, r.Address, command.Join(r.Tags), r.Label, r.state(), RaftRole(r.Leader, r.Voter), r.Owned, r.Version, r.freeDisk())
 	}
 	t.Flush()
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -17,7 +18,7 @@ import (
 
 func objectCommand(a *command.App) *cobra.Command {
 	cmd := command.Group("object", "Put, get, list, copy and delete objects, in memory or on disk",
-		objectPutCommand(a), objectGet(a), objectCat(a), objectStat(a), objectList(a), objectRemove(a), objectCopy(a), objectMove(a))
+		objectPutCommand(a), objectGet(a), objectCat(a), objectStat(a), objectList(a), objectDiskUsage(a), objectRemove(a), objectCopy(a), objectMove(a))
 	for _, sub := range cmd.Commands() {
 		addLocalFlag(sub)
 	}
@@ -102,6 +103,7 @@ func formatTime(t time.Time) string {
 
 func objectList(a *command.App) *cobra.Command {
 	var limit int
+	var byFolder bool
 	cmd := &cobra.Command{
 		Use:     "ls BUCKET[/PREFIX]",
 		Aliases: []string{"list"},
@@ -116,6 +118,10 @@ lists one member after another, and fails if one of them does not answer.`,
 				return command.Usage(s.Cmd, err)
 			}
 
+			if byFolder {
+				return listFolder(ctx, s, n, min(max(limit, 1), math.MaxInt32))
+			}
+
 			list, more, err := listInstance(ctx, s, n, max(limit, 1))
 			if set, isSet := setBehind(ctx, s, n.ID, err); isSet {
 				return listSet(ctx, s, set, n, max(limit, 1))
@@ -128,6 +134,7 @@ lists one member after another, and fails if one of them does not answer.`,
 	}
 	addFramesFlag(cmd)
 	cmd.Flags().IntVar(&limit, "limit", 1000, "maximum number of objects; without this flag, a longer list is an error")
+	cmd.Flags().BoolVar(&byFolder, "folders", false, "list one folder, and show each subfolder in place of its objects")
 	return cmd
 }
 
