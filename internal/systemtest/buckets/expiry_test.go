@@ -27,7 +27,7 @@ func TestExpiryRuleDeletesOnAnAgent(t *testing.T) {
 	a.Framedb("object ls inbox", 0, "kept/a", "raw2/a")
 
 	// A manifest has the rules, and applies a shorter one only on request.
-	a.Framedb("export", 0, "kept/: 7d", "raw/: 1s")
+	a.Framedb("export", 0, `kept/: "7d"`, `raw/: "1s"`)
 	manifest := filepath.Join(t.TempDir(), "site.yaml")
 	agenttest.Must(t, os.WriteFile(manifest, []byte("buckets: [{name: inbox, expire: {kept/: 6d}}]"), 0o600))
 	a.Framedb("apply -f "+manifest, 4, "expire.kept/ deletes 0 objects now, and 1 more")
