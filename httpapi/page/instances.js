@@ -4,8 +4,8 @@ import { addCopies, createBucket, needsAdmin, removeBucket, resizeBucket } from 
 import { onQuery, query, setQuery } from './address.js';
 import { button } from './dialog.js';
 import { empty, facts, h, head, replaceIfChanged, table } from './dom.js';
-import { byName, count, number } from './format.js';
 import { clusterLink, crumb, health, instanceLink, phase, reason, section, stableURL, storageBar } from './parts.js';
+import { byName, count, number, time } from './format.js';
 import { poll, viewSignal } from './poll.js';
 import { snippets } from './snippets.js';
 
@@ -127,6 +127,7 @@ const details = (i, usage) => facts([
 	i.engine && ['Engine', i.engine],
 	i.storage?.members && ['Copies', copies(i.storage)],
 	i.storage && hasOneCopy(i.storage) && ['Copies', '1'],
+	i.storage?.bodies?.expire && ['Expire', i.storage.bodies.expire.map((r) => h('div', `${r.folder} after ${time(r.age_ms / 1000)}`))],
 	i.url && ['URL', i.url],
 	i.storage && ['Used', storageBar(i.storage, usage)],
 ].filter(Boolean));

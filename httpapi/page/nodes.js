@@ -3,6 +3,7 @@ import { get, path } from './api.js';
 import { drainNode, removeNode } from './actions.js';
 import { button } from './dialog.js';
 import { command, h, head, replaceIfChanged, state, table } from './dom.js';
+import { bytes } from './format.js';
 import { clusterLink, instanceLink, section } from './parts.js';
 import { poll } from './poll.js';
 
@@ -11,12 +12,12 @@ const maxHolds = 100; // rows of one drain
 
 export function nodes() {
 	const body = h('div.stack', h('p.none', 'Reading the nodes …'));
-	const columns = [['Name'], ['State'], ['Address'], ['Version'], ['Raft'], ['Tags'], ['Owns', 'most'], ['', 'acts']];
+	const columns = [['Name'], ['State'], ['Address'], ['Version'], ['Raft'], ['Tags'], ['Free disk'], ['Owns', 'most'], ['', 'acts']];
 
 	poll(3000, async (signal) => {
 		const status = await get('v1/status', { signal });
 		const drains = await readDrains(status, signal);
-		const row = (m) => [m.name, nodeState(m, drains), m.address, m.version || 'unknown', vote(m), m.tags.join(', '), owned(m, status), nodeButton(m)];
+		const row = (m) => [m.name, nodeState(m, drains), m.address, m.version || 'unknown', vote(m), m.tags.join(', '), m.disk_free ? bytes(m.disk_free) : 'unknown', owned(m, status), nodeButton(m)];
 		replaceIfChanged(body, JSON.stringify([status.members, status.clusters, status.storage, drains]), () => [
 			!status.leader && h('p.hint', state('wrong', 'There is no leader, so nothing can be changed.')),
 			h('div.panel.labelled', table('Nodes', columns, status.members.map(row))),
