@@ -1062,7 +1062,7 @@ paths:
                 properties:
                   bucket: {$ref: '#/components/schemas/Bucket'}
                   folder: {type: string}
-                  former_expire: {$ref: '#/components/schemas/ExpiryRules', description: the folder's rules that the bucket has not got}
+                  former_expire: {$ref: '#/components/schemas/ExpiryRules'}
                   last_rebuild:
                     type: object
                     description: The last rebuild of the folder that has ended. A request without rebuild gets it too, once the bucket is ready.
