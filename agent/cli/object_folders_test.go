@@ -22,7 +22,7 @@ func TestObjectFoldersAreListedAndSummed(t *testing.T) {
 	}
 
 	fx.run("object ls --folders video-n1/raw", 0, `^KEY.*\nraw/a/ .*folder\nraw/b/ .*folder\nraw/top +5 B .*\n$`)
-	fx.run("object ls --folders video-n1/raw/ --limit 2", 0, `truncated`, `raw/b/ .*folder\n$`)
+	fx.run("object ls --folders video-n1/raw/ --limit 2", 0, `raw/b/ .*folder\nthe list is truncated`)
 	fx.run("object ls --folders video/raw/", 0, `\n- +raw/b/ .*\nvideo-n1 +raw/top `)
 
 	for _, name := range []string{"video-n1", "video"} {

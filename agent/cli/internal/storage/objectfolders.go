@@ -3,6 +3,7 @@ package storage
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -80,11 +81,8 @@ func listFolder(ctx context.Context, s *command.Session, n objectdir.Name, limit
 	slices.SortFunc(all, byKey)
 	all = slices.CompactFunc(all, func(a, b folderEntry) bool { return byKey(a, b) == 0 })
 
-	if len(all) > limit {
-		s.Note(truncatedList)
-		all = all[:limit]
-	}
-	return s.Print(all, func() { folderTable(s, all) })
+	shown := all[:min(len(all), limit)]
+	return errors.Join(s.Print(shown, func() { folderTable(s, shown) }), checkWholeList(s, len(all) > limit))
 }
 
 func folderTable(s *command.Session, all []folderEntry) {
