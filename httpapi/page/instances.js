@@ -4,8 +4,8 @@ import { addCopies, createBucket, needsAdmin, removeBucket, resizeBucket } from 
 import { onQuery, query, setQuery } from './address.js';
 import { button } from './dialog.js';
 import { empty, facts, h, head, replaceIfChanged, table } from './dom.js';
-import { clusterLink, crumb, health, instanceLink, phase, reason, section, stableURL, storageBar } from './parts.js';
 import { byName, count, number, time } from './format.js';
+import { clusterLink, crumb, health, instanceLink, phase, reason, section, stableURL, storageBar } from './parts.js';
 import { poll, viewSignal } from './poll.js';
 import { snippets } from './snippets.js';
 
