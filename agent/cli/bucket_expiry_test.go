@@ -80,7 +80,7 @@ func TestBucketUpdateSetsExpiryRules(t *testing.T) {
 	fx.run("object cp inbox/raw/ inbox/raw2/", 0, `there already`)
 
 	fx.run(update+"raw/keep/=30d", notYet, `still expire by the rule raw/=8d`)
-	fx.run(update+"raw/=never --expire raw/keep/=never", notYet, `the rules of inbox: none`)
+	fx.run(update+"raw/=never --expire raw/keep/=never --size 1Gi", notYet, `the rules of inbox: none`)
 	fx.wantRules("inbox []")
 }
 

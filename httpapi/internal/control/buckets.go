@@ -169,6 +169,8 @@ func (s *Service) nodeOfBucket(v *state.View, spec *wire.StorageSpec) (wire.Node
 // respellBucketSize spells a bucket's size as the store does.
 func respellBucketSize(in *wire.UpdateStorage) {
 	if in.Bodies != nil && in.Bodies.Size != nil {
-		in.Bodies = &wire.UpdateBodies{Size: new(units.Quantity(*in.Bodies.Size))}
+		bodies := *in.Bodies
+		bodies.Size = new(units.Quantity(*bodies.Size))
+		in.Bodies = &bodies
 	}
 }
