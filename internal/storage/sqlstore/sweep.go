@@ -175,34 +175,15 @@ func (b *Backend) dropExpired(ctx context.Context, tx *sql.Tx, metas []listed, n
 	if err != nil {
 		return err
 	}
-	var dropMetas, dropRows []any
-	var traces [][]byte
-	var freed int64
+
+	var rowKeys []any
 	for _, m := range metas {
-		traces = append(traces, b.traceOf(objects.Key(m.key), m.created))
-		freed += m.size
-		h := lockedKey{b: b, tx: tx, key: objects.Key(m.key), now: now, meta: m.meta}
-		if err := h.retireParts(ctx); err != nil {
-			return err
-		}
-		dropMetas = append(dropMetas, []byte(m.key))
 		// No other program writes into a bucket, so a changed row is damaged. It must not stay as a foreign one.
 		if r := rows[m.key]; r.present && (b.bucket != nil || resolve(&m.meta, r, now) == stateAbsent) {
-			dropRows = append(dropRows, m.key)
+			rowKeys = append(rowKeys, m.key)
 		}
 	}
-	if len(dropRows) > 0 {
-		if _, err := tx.ExecContext(ctx, b.sql("DELETE FROM data_table WHERE `key` "+inList(dropRows)), dropRows...); err != nil {
-			return err
-		}
-	}
-	if _, err = tx.ExecContext(ctx, b.sql("DELETE FROM framedb_objects WHERE k "+inList(dropMetas)), dropMetas...); err != nil {
-		return err
-	}
-	if err := b.leaveTraces(ctx, tx, now, traces...); err != nil {
-		return err
-	}
-	return b.account(ctx, tx, -freed)
+	return b.dropAll(ctx, tx, now, metas, rowKeys)
 }
 
 // lockRows locks and describes the rows that have exactly the keys of metas.
