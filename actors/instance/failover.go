@@ -40,15 +40,18 @@ func (p *planner) start(f Failover) bool {
 
 // restart restarts the members that need it, one at a time and only while all others are
 // healthy. The master goes last, after handing over. A former master that still acts as
-// master is restarted at once, because any write that it accepts is lost.
+// master is restarted at once, because any write that it accepts is lost. That does not apply
+// while it is being demoted: its Sentinel may still have to reconfigure the other replicas.
 func (p *planner) restart() {
 	master := p.masterMember()
 	if master == nil || p.Now.Sub(p.Past.RestartAt) < restartInterval {
 		return
 	}
+
+	demoted, _ := p.replaced()
 	for i := range p.Seen.Members {
 		m := &p.Seen.Members[i]
-		if m == master || !m.Redis.NeedsRestart {
+		if m == master || m == demoted || !m.Redis.NeedsRestart {
 			continue
 		}
 		if m.Answers() && m.Info.Role == wire.RoleMaster || p.healthyExcept(m) {

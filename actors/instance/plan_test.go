@@ -406,6 +406,13 @@ func TestPlanRepairsRunningMembers(t *testing.T) {
 			in.Seen.Members[2].Info.LinkUp = false
 			in.Seen.Members[1].Says.Flags = "master,failover_in_progress"
 		}, "restart(x-redis-node-0)", master},
+		{"but not if it can follow, because its Sentinel may lead the failover", 3, func(in *Input) {
+			promote(in, 1)
+			lostSocket(in, 0)
+			in.Past.Reign = Reign{redisAt(0), 0}
+			in.Seen.Members[0].Info.Role, in.Seen.Members[0].Info.Follows = wire.RoleMaster, wire.Endpoint{}
+			in.Seen.Members[0].Says.Flags = "master,failover_in_progress"
+		}, "follow(0,1)", master},
 		{"not to one that is not in sync", 2, func(in *Input) { lostSocket(in, 0); in.Seen.Members[1].Info.LinkUp = false }, "", master},
 		{"not while a Sentinel prefers one that is unknown", 2, func(in *Input) {
 			lostSocket(in, 0)
