@@ -29,7 +29,7 @@ func TestPrintedCommandsReachTheAgent(t *testing.T) {
 	u.follow(u.run("job run ./docs"+countWords, 4), `job retry \S+ words --version 1`, "", "has the version 1")
 
 	agenttest.Must(t, os.RemoveAll(u.path("docs")))
-	u.run("job results ./docs words", 0, "the scan has failed")
+	u.run("job results ./docs words --partial", 0, "the scan has failed")
 	status := u.run("status --check --addr personal", 0, "nothing is degraded")
 
 	removal := u.follow(status, `bucket remove [-\w]+`, " --yes --keep-data")

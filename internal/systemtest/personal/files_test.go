@@ -39,5 +39,5 @@ func TestCommandsTakeAFileOrAPattern(t *testing.T) {
 	u.run("job remove ./d[1]/b.md words --yes", 0, "removed from ./d[1]/b.md, with 1 result")
 
 	agenttest.Must(t, os.RemoveAll(u.path("d[1]")))
-	u.run("job results ./d[1] words", 0, `"x/c.txt"`, "the scan has failed")
+	u.run("job results ./d[1] words --partial", 0, `"x/c.txt"`, "the scan has failed")
 }
