@@ -51,21 +51,3 @@ func (s *Service) AwaitFirstStart(ctx context.Context, id wire.FrameDBID, timeou
 	return wire.Errorf(wire.CodeUnavailable, "bucket %s is created, but not ready yet (%s): retry, or see framedb bucket list",
 		id, cmp.Or(starting.Status.Reason, "it is starting"))
 }
-
-// RemoveEmptyBucket removes a bucket that the caller has found empty. It waits until the name is free, or
-// the timeout has passed; the removal then continues in the background.
-func (s *Service) RemoveEmptyBucket(ctx context.Context, id wire.FrameDBID, timeout time.Duration) error {
-	res, err := s.commit(ctx, "", state.RemoveStorage{ID: id})
-	if err != nil {
-		return err
-	}
-	s.catchUp(ctx, res.Index)
-
-	p, cancel := s.newWaitContext(ctx, timeout)
-	defer cancel()
-
-	return s.await(p, func(v *state.View) bool {
-		row, found := v.Persistent(id)
-		return !found || row.Status.Phase != wire.PhaseRemoving
-	})
-}
