@@ -647,8 +647,8 @@ class Job:
         The buckets of a set may have the same keys. `with_bucket` yields the bucket, the key and the result.
 
         After the last result, it raises ConflictError if objects are left, unless `partial` is true or this handle has
-        run the job to its end. It logs a warning for any object without a result. With rows or frames, `partial` also
-        gives all that is saved for the unfinished objects, also during a run.
+        run the job to its end. Without `partial`, it logs a warning for any object without a result. With rows or
+        frames, `partial` also gives all that is saved for the unfinished objects, also during a run.
 
         A value comes back as the function has returned it, with some exceptions. A tuple or a generator becomes a
         list, and a dataclass or a pydantic model a dict. A date becomes a text in ISO 8601, and a tensor a numpy
@@ -659,7 +659,7 @@ class Job:
         """
         from .._encoding.forms import decode_result
 
-        reading = Reading(partial, missing_inputs, needs_all=not partial, in_pieces=False)
+        reading = Reading(partial, missing_inputs, warns=not partial, needs_all=not partial, in_pieces=False)
         for bucket, key, content_type, data in self._read_results(reading):
             result = decode_result(key, content_type, data)
             yield (bucket, key, result) if with_bucket else (key, result)
