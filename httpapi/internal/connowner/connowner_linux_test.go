@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"os"
+	"sync"
 	"testing"
 
 	"github.com/framedb/framedb/internal/testkit/usertest"
@@ -70,6 +71,22 @@ func TestOwnerIsThisUser(t *testing.T) {
 
 func TestOwnerIsAnotherUser(t *testing.T) {
 	checkOwner(t, usertest.Dialer(t), usertest.Nobody)
+}
+
+func TestConcurrentLookupsGetTheirOwnOwner(t *testing.T) {
+	var lookups sync.WaitGroup
+	for want, dial := range map[uint32]dialer{uint32(os.Geteuid()): new(net.Dialer).DialContext, usertest.Nobody: usertest.Dialer(t)} {
+		_, server := connect(t, dial, "127.0.0.1", "127.0.0.1")
+		lookups.Go(func() {
+			for range 20_000 {
+				if got, err := endsOf(server).askSockDiag(); err != nil || got != want {
+					t.Errorf("got the user %d and %v, want %d", got, err, want)
+					return
+				}
+			}
+		})
+	}
+	lookups.Wait()
 }
 
 func TestListenerOnTheClientsPortIsNotItsOwner(t *testing.T) {

@@ -2,6 +2,7 @@ package connowner
 
 import (
 	"encoding/binary"
+	"sync"
 
 	"golang.org/x/sys/unix"
 )
@@ -63,14 +64,33 @@ func (e ends) diagRequest() diagRequest {
 	return request
 }
 
-// exchange never blocks, because the kernel queues its response before the write returns.
-func exchange(request diagRequest) (response diagResponse, err error) {
-	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_SOCK_DIAG)
-	if err != nil {
-		return response, err
-	}
-	defer unix.Close(fd)
+// diag is the netlink socket of all lookups. Opening one costs more than a lookup.
+var diag struct {
+	sync.Mutex
+	fd     int
+	isOpen bool
+}
 
+// exchange closes the socket after a failure, so that no later request gets this one's response.
+func exchange(request diagRequest) (response diagResponse, err error) {
+	diag.Lock()
+	defer diag.Unlock()
+
+	if !diag.isOpen {
+		if diag.fd, err = unix.Socket(unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_SOCK_DIAG); err != nil {
+			return response, err
+		}
+	}
+
+	response, err = exchangeOn(diag.fd, request)
+	if diag.isOpen = err == nil; !diag.isOpen {
+		unix.Close(diag.fd)
+	}
+	return response, err
+}
+
+// exchangeOn never blocks, because the kernel queues its response before the write returns.
+func exchangeOn(fd int, request diagRequest) (response diagResponse, err error) {
 	message, err := binary.Append(nil, binary.NativeEndian, request)
 	if err != nil {
 		return response, err
