@@ -29,7 +29,7 @@ func must(t rapid.TB, err error) {
 }
 
 // newDir returns a member's directory whose database has these files.
-func newDir(t *testing.T, files map[string]string) Dir {
+func newDir(t testing.TB, files map[string]string) Dir {
 	dir, tree := Dir(t.TempDir()), fstest.MapFS{dataName: {Mode: fs.ModeDir}}
 	for name, content := range files {
 		tree[dataName+"/"+name] = &fstest.MapFile{Data: []byte(content)}
