@@ -39,10 +39,10 @@ func postRequest(path, header, body string) []byte {
 	return fmt.Appendf(nil, "POST %s HTTP/1.1\r\nHost: localhost\r\n%sContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", path, header, len(body), body)
 }
 
-// do sends a request and discards the response, which must report success.
-func (c *httpConn) do(request []byte) error {
+// do sends the parts of a request and discards the response, which must report success.
+func (c *httpConn) do(request ...[]byte) error {
 	c.SetDeadline(time.Now().Add(timeout))
-	if _, err := c.Write(request); err != nil {
+	if _, err := new(net.Buffers(request)).WriteTo(c.Conn); err != nil {
 		return err
 	}
 	res, err := http.ReadResponse(c.in, nil)
@@ -51,7 +51,7 @@ func (c *httpConn) do(request []byte) error {
 	}
 	defer res.Body.Close()
 	if res.StatusCode/100 != 2 {
-		return fmt.Errorf("agent answered %s", res.Status)
+		return fmt.Errorf("the server answered %s", res.Status)
 	}
 	return errOf(io.Copy(io.Discard, res.Body))
 }

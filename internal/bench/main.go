@@ -40,6 +40,7 @@ var groups = []group{
 	{"fleet", measureFleet}, {"hops", measureHops}, {"batch", measureBatch}, {"job", measureJob},
 	{"links", measureLinks}, {"files", measureFiles}, {"recording", measureRecording}, {"busy", measureBusy}, {"personal", measurePersonal},
 	{"distant", measureDistant}, {"replicas", measureReplicas}, {"masters", measureMasters}, {"copies", measureCopies},
+	{"folders", measureFolders},
 }
 
 // bench holds the flags and the results. Like a test, a measurement stops at its first
@@ -116,7 +117,7 @@ func (b *bench) parseFlags(args []string) error {
 	f.IntVar(&b.objects, "objects", 0, "objects of a job that the group job compares with one of 100,000, such as 1000000; also the files of a larger tree for the group links, and of the larger catch-up of the group copies")
 	f.IntVar(&b.pictures, "pictures", manyPictures, "small pictures with which the group job compares with Daft, 1000 to 1000000")
 	f.DurationVar(&b.idle, "idle", 10*time.Second, "how long the agent idles before its memory or processor time is read")
-	f.BoolVar(&b.small, "small", false, "give the groups job, links, files, s3, copies, distant, local, busy and personal little data, to check that they work; their figures then mean nothing")
+	f.BoolVar(&b.small, "small", false, "give the groups job, links, files, folders, s3, copies, distant, local, busy and personal little data, to check that they work; their figures then mean nothing")
 	f.BoolVar(&b.json, "json", false, "print JSON instead of a table")
 	f.Parse(args)
 	for name := range strings.SplitSeq(*run, ",") {

@@ -334,19 +334,25 @@ func medianOf(rounds []callCost, figure func(callCost) float64) float64 {
 
 func (b *bench) reportCost(c costComparison, one costCase, row wayCall, measured map[wayCall][]callCost) {
 	beside := c.beside(row)
-	ours, peer := measured[row], measured[beside[1]]
+	peer := measured[beside[1]]
 
-	details := []string{fmt.Sprintf("elapsed time %.2f ×", median(ratiosOf(ours, peer, callCost.elapsedMs)))}
+	var limits []string
 	for _, limit := range beside[2:] {
-		details = append(details, fmt.Sprintf("limit %.2f ×", median(ratiosOf(measured[limit], peer, callCost.cpuMs))))
+		limits = append(limits, fmt.Sprintf("limit %.2f ×", median(ratiosOf(measured[limit], peer, callCost.cpuMs))))
 	}
+	b.reportAgainst(one.row(row.call, row.way.name), one.goal(row.call, row.way.name), measured[row], c.peer.name, peer, limits...)
+}
+
+// reportAgainst adds a row with the CPU time and the elapsed time of the rounds, as multiples of the peer's.
+func (b *bench) reportAgainst(name string, g goal, ours []callCost, peerName string, peer []callCost, notes ...string) {
+	details := append([]string{fmt.Sprintf("elapsed time %.2f ×", median(ratiosOf(ours, peer, callCost.elapsedMs)))}, notes...)
 
 	split := func(rounds []callCost) string {
 		return fmt.Sprintf("%.3f + %.3f ms", medianOf(rounds, callCost.clientMs), medianOf(rounds, callCost.serversMs))
 	}
-	details = append(details, "client + servers: "+split(ours), c.peer.name+": "+split(peer))
+	details = append(details, "client + servers: "+split(ours), peerName+": "+split(peer))
 
 	cpu := ratiosOf(ours, peer, callCost.cpuMs)
 	unit := fmt.Sprintf("× CPU time (%.2f-%.2f)", slices.Min(cpu), slices.Max(cpu))
-	b.report(one.row(row.call, row.way.name), median(cpu), unit, one.goal(row.call, row.way.name), strings.Join(details, "; "))
+	b.report(name, median(cpu), unit, g, strings.Join(details, "; "))
 }

@@ -97,6 +97,14 @@ func memoryMiB(pid int) (now, peak float64) {
 	return float64(status.VmRSS) / (1 << 20), float64(status.VmHWM) / (1 << 20)
 }
 
+// proportionalMiB returns the memory of the processes. Each has its share of the pages that several map.
+func proportionalMiB(pids ...int) (total float64) {
+	for _, pid := range pids {
+		total += float64(must(must(procfs.NewProc(pid)).ProcSMapsRollup()).Pss) / (1 << 20)
+	}
+	return total
+}
+
 // cpuTime returns the total processor time of the processes.
 func cpuTime(pids ...int) (total time.Duration) {
 	for _, pid := range pids {

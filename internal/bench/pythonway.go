@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 )
 
-// storeProgram is a process of python/bench_store.py.
+// storeProgram is a Python process that answers each order with a line.
 type storeProgram struct {
 	pid     int
 	orders  *json.Encoder
@@ -21,8 +21,8 @@ type storeOrder struct {
 	Client int // which share of the objects is that of the process
 }
 
-func (b *bench) startStoreProgram(args []string) storeProgram {
-	cmd := command(b.pythonProgram(), append([]string{filepath.Join(b.scripts, "bench_store.py")}, args...))
+func (b *bench) startProgram(script string, args []string) storeProgram {
+	cmd := command(b.pythonProgram(), append([]string{filepath.Join(b.scripts, script)}, args...))
 	cmd.Stderr = os.Stderr
 	stdin, stdout := must(cmd.StdinPipe()), must(cmd.StdoutPipe())
 	check(cmd.Start())
@@ -55,7 +55,7 @@ func (b *bench) pythonWay(name string, servers []int, readers int, args ...strin
 
 	way.prepare = func(l objectLoad) func() error {
 		for len(programs) < readers*l.Clients {
-			p := b.startStoreProgram(args)
+			p := b.startProgram("bench_store.py", args)
 			programs, way.programs = append(programs, p), append(way.programs, p.pid)
 		}
 

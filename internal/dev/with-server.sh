@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# with-server.sh PACKAGE COMMAND... runs a command with a Redis, Valkey, MySQL, ffmpeg, nginx, SeaweedFS or MinIO from
+# with-server.sh PACKAGE COMMAND... runs a command with a Redis, Valkey, MySQL, ffmpeg, nginx, SeaweedFS, MinIO or mc from
 # conda-forge in place of the system's. PACKAGE is a conda specification, such as redis-server=8.8. MySQL replaces
 # the servers of internal/testkit/mysqltest; the process driver starts no MySQL.
 set -euo pipefail
@@ -28,6 +28,8 @@ elif [ -e "$prefix/bin/weed" ]; then
   ln -sf "$prefix/bin/weed" "$prefix/path/"
 elif [ -e "$prefix/bin/minio" ]; then
   ln -sf "$prefix/bin/minio" "$prefix/path/"
+elif [ -e "$prefix/bin/mc" ]; then
+  ln -sf "$prefix/bin/mc" "$prefix/path/"
 elif [[ ${prefix##*/} == nginx* ]]; then
   ln -sf "$prefix/sbin/nginx" "$prefix/path/"
   nginx -v
