@@ -203,13 +203,3 @@ func listBelow(ctx context.Context, s *command.Session, at command.ObjectStore, 
 	withFrames, _ := s.Cmd.Flags().GetBool("frames")
 	return objectdir.List(ctx, at.Store, prefix, limit, func(o objects.Info) bool { return o.IsFrame() && !withFrames })
 }
-
-// storedBelow returns the objects with a prefix by their keys.
-func storedBelow(ctx context.Context, at command.ObjectStore, prefix string) (map[objects.Key]objects.Info, error) {
-	list, _, err := objectdir.List(ctx, at.Store, prefix, -1, objects.Info.IsFrame)
-	stored := make(map[objects.Key]objects.Info, len(list))
-	for _, o := range list {
-		stored[o.Key] = o
-	}
-	return stored, err
-}

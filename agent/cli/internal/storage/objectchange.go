@@ -265,7 +265,7 @@ func copyObjects(ctx context.Context, s *command.Session, from, to string, cond 
 	var stored map[objects.Key]objects.Info
 	list, err := listToCopy(ctx, s, in, src, dst)
 	if err == nil && src.IsDirectory() {
-		stored, err = storedBelow(ctx, out, dst.Key)
+		stored, err = storedCopies(ctx, out, list, src, dst)
 	}
 	if err != nil {
 		return err
@@ -281,7 +281,7 @@ func copyObjects(ctx context.Context, s *command.Session, from, to string, cond 
 	t := newTransfer(s, "copying", "copied", len(list), totalSize(list))
 	t.noteStored(dst.ID, stored)
 	eachObject(ctx, t, parallel, list, func(ctx context.Context, o objects.Info) {
-		key := objects.Key(dst.Key + strings.TrimPrefix(string(o.Key), src.Key))
+		key := keyAfterCopy(o.Key, src, dst)
 		m := TransferResult{Object: string(dst.ID) + "/" + string(key), From: string(src.ID) + "/" + string(o.Key)}
 		_, ages := rules.Covering(string(key))
 		if existing := stored[key]; !ages && objectdir.HasSum(o) && !existing.Damaged && existing.Sum == o.Sum && existing.Size == o.Size {

@@ -105,7 +105,7 @@ func moveObjects(ctx context.Context, s *command.Session, src, dst objectdir.Nam
 
 	t := newTransfer(s, "moving", "moved", len(list), totalSize(list))
 	if src.IsDirectory() {
-		stored, err := storedBelow(ctx, out, dst.Key)
+		stored, err := storedCopies(ctx, out, list, src, dst)
 		if err != nil {
 			return err
 		}
@@ -119,8 +119,7 @@ func moveObjects(ctx context.Context, s *command.Session, src, dst objectdir.Nam
 	eachBatch(ctx, t, flags.parallel, batches, func(ctx context.Context, batch []objects.Info) {
 		moves := objectstream.Moves{Into: dst.ID}
 		for _, o := range batch {
-			newKey := dst.Key + strings.TrimPrefix(string(o.Key), src.Key)
-			moves.Moves = append(moves.Moves, objectstream.Move{Key: o.Key, NewKey: objects.Key(newKey)})
+			moves.Moves = append(moves.Moves, objectstream.Move{Key: o.Key, NewKey: keyAfterCopy(o.Key, src, dst)})
 		}
 		moveBatch(ctx, agent, src.ID, moves, objects.Condition{IfAbsent: flags.ifAbsent}, t)
 	})

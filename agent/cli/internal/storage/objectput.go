@@ -102,7 +102,11 @@ func putObjects(ctx context.Context, s *command.Session, object, file string, o 
 	}
 	var stored map[objects.Key]objects.Info
 	if isDirectory := len(sources) != 1 || sources[0].file != file; isDirectory {
-		if stored, err = storedBelow(ctx, at, to.AsPrefix()); err != nil {
+		keys := make([]objects.Key, len(sources))
+		for i, src := range sources {
+			keys[i] = src.key
+		}
+		if stored, err = storedAmong(ctx, at, to.AsPrefix(), keys); err != nil {
 			return err
 		}
 	}
