@@ -34,10 +34,11 @@ type folderSystem struct {
 	engine wire.Engine    // empty for MinIO
 	store  *objects.Store // nil for MinIO
 
-	python   *storeProgram // nil until a row needs fsspec
-	conn     *httpConn     // to the S3 address, during a turn of puts
-	commands time.Duration // the CPU time of the commands that have ended
-	isAged   bool
+	python      *storeProgram // nil until a row needs fsspec
+	conn        *httpConn     // to the S3 address, during a turn of puts
+	commands    time.Duration // the CPU time of the commands that have ended
+	lastCommand *os.ProcessState
+	isAged      bool
 }
 
 func (s *folderSystem) isPeer() bool { return s.agent == nil }
@@ -166,6 +167,7 @@ func (s *folderSystem) runCommand(args ...string) {
 		cmd = command(s.agent.binary, args, "FRAMEDB_ADDR=unix://"+s.agent.socket)
 	}
 	s.commands += commandTime(cmd)
+	s.lastCommand = cmd.ProcessState
 }
 
 // fsspec makes a call of python/bench_folders.py, and returns the number of its results.

@@ -40,7 +40,7 @@ var groups = []group{
 	{"fleet", measureFleet}, {"hops", measureHops}, {"batch", measureBatch}, {"job", measureJob},
 	{"links", measureLinks}, {"files", measureFiles}, {"recording", measureRecording}, {"busy", measureBusy}, {"personal", measurePersonal},
 	{"distant", measureDistant}, {"replicas", measureReplicas}, {"masters", measureMasters}, {"copies", measureCopies},
-	{"folders", measureFolders},
+	{"folders", measureFolders}, {"keys", measureManyKeys},
 }
 
 // bench holds the flags and the results. Like a test, a measurement stops at its first
@@ -114,10 +114,10 @@ func (b *bench) parseFlags(args []string) error {
 	f.IntVar(&b.kills, "kills", 20, "how often to kill the leader, or a master")
 	f.IntVar(&b.agents, "agents", 3, "agents of the group fleet, 3 to 50")
 	f.IntVar(&b.cameras, "cameras", 16, "cameras of the groups recording and busy, 1 to 64")
-	f.IntVar(&b.objects, "objects", 0, "objects of a job that the group job compares with one of 100,000, such as 1000000; also the files of a larger tree for the group links, and of the larger catch-up of the group copies")
+	f.IntVar(&b.objects, "objects", 0, "objects of a job that the group job compares with one of 100,000, such as 1000000; also the files of a larger tree for the group links, of the larger catch-up of the group copies, and of the bucket of the group keys")
 	f.IntVar(&b.pictures, "pictures", manyPictures, "small pictures with which the group job compares with Daft, 1000 to 1000000")
 	f.DurationVar(&b.idle, "idle", 10*time.Second, "how long the agent idles before its memory or processor time is read")
-	f.BoolVar(&b.small, "small", false, "give the groups job, links, files, folders, s3, copies, distant, local, busy and personal little data, to check that they work; their figures then mean nothing")
+	f.BoolVar(&b.small, "small", false, "give the groups job, links, files, folders, keys, s3, copies, distant, local, busy and personal little data, to check that they work; their figures then mean nothing")
 	f.BoolVar(&b.json, "json", false, "print JSON instead of a table")
 	f.Parse(args)
 	for name := range strings.SplitSeq(*run, ",") {
