@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -15,8 +16,10 @@ import (
 	"github.com/framedb/framedb/internal/jobs"
 	"github.com/framedb/framedb/internal/peers/catchup"
 	"github.com/framedb/framedb/internal/peers/clocks"
+	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/internal/storage/pool"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
+	"github.com/framedb/framedb/raftstore/state"
 )
 
 // database implements storage.Database with sqlstore, which keeps SQL out of the agent.
@@ -58,6 +61,8 @@ type sweeper struct {
 	clocks *clocks.Watch
 	isIdle func(wire.FrameDBID) bool
 	rules  *expiry.Sweeper
+	fences buckets.Fences
+	view   func() *state.View
 }
 
 func newSweeper(a *agent) sweeper {
@@ -66,7 +71,8 @@ func newSweeper(a *agent) sweeper {
 		FindDeriver: jobs.FindDerivations, Logger: a.log,
 		Trusts: func(id wire.FrameDBID, now time.Time) bool { return a.clocks.TrustsDatabase(string(id), now) },
 	})
-	return sweeper{pool: a.objects, clocks: a.clocks, isIdle: a.isIdle, rules: rules}
+	fences := buckets.Fences{Catalogs: a.objects.WithCatalog, Propose: a.store.Propose}
+	return sweeper{pool: a.objects, clocks: a.clocks, isIdle: a.isIdle, rules: rules, fences: fences, view: a.store.View}
 }
 
 var (
@@ -91,6 +97,10 @@ func (s sweeper) SweepQuickly(ctx context.Context, id wire.FrameDBID) (objects.S
 func (s sweeper) sweep(ctx context.Context, id wire.FrameDBID, ages objects.SweepAges) (objects.Swept, error) {
 	limit := clocks.Limit{Trusts: func(now time.Time) bool { return s.clocks.TrustsDatabase(string(id), now) }}
 	swept, err := s.pool.Store(id).Sweep(clocks.WithLimit(ctx, limit), ages)
+
+	if row, found := s.view().Persistent(id); found && row.Bodies != nil && !errors.Is(err, wire.ErrUnavailable) {
+		err = cmp.Or(err, s.fences.LiftLeftover(ctx, id))
+	}
 
 	// A body that cannot be deleted must not stop the rules.
 	return swept, errors.Join(err, s.rules.Sweep(ctx, id))

@@ -142,6 +142,10 @@ func (c RemoveStorage) apply(t *tx) (any, error) {
 	if err != nil || (old.Status.Phase == wire.PhaseRemoving && !c.KeepData) {
 		return old, err
 	}
+	if c.IfUnchanged != 0 && c.IfUnchanged != old.ModifyIndex {
+		return nil, wire.Errorf(wire.CodePrecondition, "persistent instance %q has changed meanwhile", c.ID)
+	}
+
 	names := t.namesLostWith(old)
 	for in := range rows[wire.Ingestion](t.View, string(wire.TableIngestions), byID) {
 		if in.Target == c.ID {
@@ -171,6 +175,16 @@ func (c RemoveStorage) apply(t *tx) (any, error) {
 	row.Status.KeepData = c.KeepData
 	t.putStorage(&row)
 	return &row, nil
+}
+
+func (c KeepStorage) apply(t *tx) (any, error) {
+	old, err := t.openStorage(c.ID)
+	if err != nil {
+		return nil, err
+	}
+
+	t.putStorage(new(*old))
+	return nil, nil
 }
 
 func (c PurgeStorage) apply(t *tx) (any, error) {

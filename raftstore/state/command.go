@@ -267,13 +267,23 @@ type UpdateStorage struct {
 // RemoveStorage puts a persistent instance into PhaseRemoving. It is idempotent.
 //
 // Result: wire.PersistentInstance. Errors: ErrNotFound, ErrConflict (it is the target of
-// an ingestion).
+// an ingestion), ErrPrecondition (IfUnchanged).
 type RemoveStorage struct {
 	ID wire.FrameDBID `json:"framedb_id"`
 	// KeepData leaves a bucket's data where it is, also if its removal has begun. It needs data format 6.
 	KeepData bool `json:"keep_data,omitempty"`
 	// Adoptable allows KeepData for a bucket with a database of FrameDB's own. It needs data format 7.
 	Adoptable bool `json:"adoptable,omitempty"`
+	// IfUnchanged, unless it is 0, is the ModifyIndex that the instance must have.
+	IfUnchanged uint64 `json:"if_unchanged,omitempty"`
+}
+
+// KeepStorage raises the ModifyIndex of a persistent instance, and so voids each RemoveStorage with
+// IfUnchanged that has not been applied yet.
+//
+// Result: none. Errors: ErrNotFound, ErrConflict (it is being removed).
+type KeepStorage struct {
+	ID wire.FrameDBID `json:"framedb_id"`
 }
 
 // PurgeStorage deletes a persistent instance in PhaseRemoving, after it has stopped. Epoch
@@ -340,6 +350,7 @@ func (RemoveNode) Type() CommandType       { return "node.remove" }
 func (CreateStorage) Type() CommandType    { return "storage.create" }
 func (UpdateStorage) Type() CommandType    { return "storage.update" }
 func (RemoveStorage) Type() CommandType    { return "storage.remove" }
+func (KeepStorage) Type() CommandType      { return "storage.keep" }
 func (PurgeStorage) Type() CommandType     { return "storage.purge" }
 func (ReportStorage) Type() CommandType    { return "storage.report" }
 func (PutIngestion) Type() CommandType     { return "ingestion.put" }

@@ -190,6 +190,7 @@ var readers = map[CommandType]func(json.RawMessage) (applier, error){
 	CreateStorage{}.Type():    read[CreateStorage],
 	UpdateStorage{}.Type():    read[UpdateStorage],
 	RemoveStorage{}.Type():    read[RemoveStorage],
+	KeepStorage{}.Type():      read[KeepStorage],
 	PurgeStorage{}.Type():     read[PurgeStorage],
 	ReportStorage{}.Type():    read[ReportStorage],
 	ChooseAddress{}.Type():    read[ChooseAddress],

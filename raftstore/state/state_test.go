@@ -157,6 +157,8 @@ func TestRefusedCommandsChangeNothing(t *testing.T) {
 		{"storage becomes external", state.UpdateStorage{ID: "disk", UpdateStorage: wire.UpdateStorage{External: &wire.ExternalStorage{Address: "h:4000"}}}, wire.CodeConflict, "external"},
 		{"storage backup without a target", state.UpdateStorage{ID: "disk", UpdateStorage: wire.UpdateStorage{Backup: &wire.BackupPlan{Schedule: "@daily"}}}, wire.CodeInvalidArgument, "backup.target"},
 		{"storage remove unknown", state.RemoveStorage{ID: "x"}, wire.CodeNotFound, ""},
+		{"storage remove after a change", state.RemoveStorage{ID: "disk", IfUnchanged: 1 << 40}, wire.CodePrecondition, ""},
+		{"storage keep unknown", state.KeepStorage{ID: "x"}, wire.CodeNotFound, ""},
 		{"storage purge too soon", state.PurgeStorage{ID: "disk"}, wire.CodeConflict, ""},
 		{"storage report unknown", state.ReportStorage{ID: "x"}, wire.CodeNotFound, ""},
 		{"storage report fenced", state.ReportStorage{ID: "disk", Status: wire.StorageStatus{OwnerEpoch: 9}}, wire.CodeConflict, ""},

@@ -191,6 +191,18 @@ def test_s3_sets_and_reads_expiry_rules(s3: Any, s3_agent: Agent, files: Path) -
     admin.close()
 
 
+@pytest.mark.slow
+def test_s3_removes_an_empty_bucket_for_an_admin(s3: Any, s3_agent: Agent, files: Path) -> None:
+    admin = connect(s3_agent, files, "amy")
+    admin.create_bucket(Bucket="scratch")
+    with pytest.raises(ClientError, match="role admin"):
+        s3.delete_bucket(Bucket="scratch")
+
+    admin.delete_bucket(Bucket="scratch")
+    admin.get_waiter("bucket_not_exists").wait(Bucket="scratch")
+    admin.close()
+
+
 @pytest.mark.parametrize(
     ("name", "changes", "code"),
     [

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -50,4 +52,26 @@ func (s *Service) AwaitFirstStart(ctx context.Context, id wire.FrameDBID, timeou
 
 	return wire.Errorf(wire.CodeUnavailable, "bucket %s is created, but not ready yet (%s): retry, or see framedb bucket list",
 		id, cmp.Or(starting.Status.Reason, "it is starting"))
+}
+
+// RemoveEmptyBucket waits until the name is free, or the timeout has passed; the removal then continues in
+// the background.
+//
+// Errors: those of buckets.Fences.RemoveIfEmpty.
+func (s *Service) RemoveEmptyBucket(ctx context.Context, catalogs bodies.Catalogs, bucket *wire.PersistentInstance, timeout time.Duration) error {
+	if bucket.Status.Phase != wire.PhaseRemoving {
+		index, err := buckets.Fences{Catalogs: catalogs, Propose: s.commit}.RemoveIfEmpty(ctx, bucket)
+		if err != nil {
+			return err
+		}
+		s.catchUp(ctx, index)
+	}
+
+	p, cancel := s.newWaitContext(ctx, timeout)
+	defer cancel()
+
+	return s.await(p, func(v *state.View) bool {
+		row, found := v.Persistent(bucket.ID)
+		return !found || row.Status.Phase != wire.PhaseRemoving
+	})
 }

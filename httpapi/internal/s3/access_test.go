@@ -55,7 +55,7 @@ func checkOperations(t *testing.T, api *apitest.API, dial func(context.Context, 
 		res.Body.Close()
 
 		isRead := op.Method == http.MethodGet || op.Method == http.MethodHead
-		needsAdmin := !isRead && strings.Contains(op.Name, "Lifecycle")
+		needsAdmin := !isRead && (op.Name == "DeleteBucket" || strings.Contains(op.Name, "Lifecycle"))
 		if want := role == "" || (role == "reader" && !isRead) || (role == "writer" && needsAdmin); want != (res.StatusCode == http.StatusForbidden) {
 			t.Errorf("%s by %q: got %s, want refused %v", op.Name, by.key, res.Status, want)
 		}

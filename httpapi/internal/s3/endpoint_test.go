@@ -132,7 +132,7 @@ func testBuckets(u user) {
 	u.expect("200", "HEAD", "/"+u.bucket, "")
 	u.expect("200", "PUT", "/"+u.bucket+"/", "")
 	u.expect("404", "HEAD", "/nowhere", "")
-	u.expect("NotImplemented", "DELETE", "/"+u.bucket, "")
+	u.expect("AccessDenied", "DELETE", "/"+u.bucket, "")
 	if body := u.expect("NoSuchBucket", "PUT", "/nowhere/a", "").body; !strings.Contains(body, "framedb storage create") {
 		u.Error(body)
 	}

@@ -22,6 +22,7 @@ var (
 	accessForbidden       = code{"AccessForbidden", http.StatusForbidden}
 	badDigest             = code{"BadDigest", http.StatusBadRequest}
 	bucketAlreadyExists   = code{"BucketAlreadyExists", http.StatusConflict}
+	bucketNotEmpty        = code{"BucketNotEmpty", http.StatusConflict}
 	entityTooLarge        = code{"EntityTooLarge", http.StatusBadRequest}
 	entityTooSmall        = code{"EntityTooSmall", http.StatusBadRequest}
 	incompleteBody        = code{"IncompleteBody", http.StatusBadRequest}

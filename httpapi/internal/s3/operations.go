@@ -50,6 +50,7 @@ var operations = []operation{
 	{"GetBucketLifecycleConfiguration", http.MethodGet, onBucket, "lifecycle", false, []string{"withUpdatedAt"}, (*call).getLifecycle},
 	{"DeleteBucketLifecycle", http.MethodDelete, onBucket, "lifecycle", false, nil, (*call).deleteLifecycle},
 	{"CreateBucket", http.MethodPut, onBucket, "", false, nil, (*call).createBucket},
+	{"DeleteBucket", http.MethodDelete, onBucket, "", false, nil, (*call).deleteBucket},
 	{"GetBucketLocation", http.MethodGet, onBucket, "location", false, nil, (*call).getBucketLocation},
 	{"GetBucketVersioning", http.MethodGet, onBucket, "versioning", false, nil, (*call).getBucketVersioning},
 	{"ListObjectVersions", http.MethodGet, onBucket, "versions", false, versionParameters, (*call).listVersions},
@@ -97,7 +98,7 @@ func (op *operation) role() web.Role {
 	if op.method == http.MethodGet || op.method == http.MethodHead {
 		return web.Reader
 	}
-	if op.selector == "lifecycle" {
+	if op.selector == "lifecycle" || op.name == "DeleteBucket" {
 		return web.Admin
 	}
 	return web.Writer

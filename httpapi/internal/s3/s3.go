@@ -45,7 +45,7 @@ type Config struct {
 	Memory *web.Budget
 	Guard  *objectguard.Guard
 	Logger *slog.Logger
-	// Buckets changes metadata without a copy. It may be nil.
+	// Buckets changes metadata without a copy, and opens the databases of buckets. It may be nil if there is no bucket.
 	Buckets *buckets.Service
 	// Stopping is canceled when the agent's shutdown begins.
 	Stopping context.Context

@@ -148,6 +148,7 @@ type Catalog interface {
 	Batches
 	Checker
 	Expirer
+	Fencer
 	Relinker
 	Watcher
 

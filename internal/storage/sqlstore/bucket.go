@@ -16,7 +16,8 @@ var bucketTables = [...]string{
 	// The objects that are known to be damaged. See bucket_damage.go.
 	"CREATE TABLE IF NOT EXISTS framedb_damage (k VARBINARY(255) NOT NULL PRIMARY KEY, version BINARY(16) NOT NULL, INDEX by_version (version))",
 
-	// The bodies.Position of the slow check, and how often the count of bytes was corrected. See also bucket_foreign.go.
+	// The bodies.Position of the slow check, and how often the count of bytes was corrected. See also bucket_foreign.go
+	// and bucket_fence.go.
 	"CREATE TABLE IF NOT EXISTS framedb_check (id TINYINT NOT NULL PRIMARY KEY, last_key VARBINARY(255) NOT NULL, credit BIGINT NOT NULL, corrections BIGINT NOT NULL)",
 
 	// The stamp. Its one row is written last, so it proves that the other tables are complete.

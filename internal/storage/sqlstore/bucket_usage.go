@@ -1,6 +1,7 @@
 package sqlstore
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"fmt"
@@ -42,9 +43,9 @@ func (b *Backend) firstSlot() int {
 // The parts of a multipart upload must fit beside the visible objects, but do not count against
 // those. Otherwise the upload would need twice its size when it is completed.
 //
-// Errors: ErrDiskFull.
+// Errors: ErrDiskFull, ErrUnavailable (a fence stands).
 func (b *Backend) account(ctx context.Context, tx *sql.Tx, added int64) error {
-	if b.bucket == nil || added == 0 {
+	if b.bucket == nil {
 		return nil
 	}
 
@@ -52,10 +53,10 @@ func (b *Backend) account(ctx context.Context, tx *sql.Tx, added int64) error {
 	if b.bucket.Limit == 0 {
 		slot += rand.N(usageSlots)
 	}
-	if _, err := tx.StmtContext(ctx, b.stmt.addUsage).ExecContext(ctx, added, slot); err != nil {
+	if err := b.addToSlot(ctx, tx, slot, added); err != nil {
 		return err
 	}
-	if b.bucket.Limit == 0 || added < 0 {
+	if b.bucket.Limit == 0 || added <= 0 {
 		return nil
 	}
 
@@ -64,6 +65,25 @@ func (b *Backend) account(ctx context.Context, tx *sql.Tx, added int64) error {
 		return b.bucketFull()
 	}
 	return err
+}
+
+// addToSlot changes the row even for no bytes, because empty objects must meet a fence too.
+func (b *Backend) addToSlot(ctx context.Context, tx *sql.Tx, slot int, added int64) error {
+	steps := []int64{added}
+	if added == 0 {
+		steps = []int64{1, -1}
+	}
+
+	for _, step := range steps {
+		res, err := tx.StmtContext(ctx, b.stmt.addUsage).ExecContext(ctx, step, slot)
+		if err != nil {
+			return err
+		}
+		if n, err := res.RowsAffected(); err != nil || n == 0 {
+			return cmp.Or(err, b.errFenced())
+		}
+	}
+	return nil
 }
 
 // used returns the bytes that count against the limit in b's key space. usage is the statement of that name.

@@ -58,6 +58,9 @@ func (b *Backend) commit(ctx context.Context, key objects.Key, m *meta, opts obj
 		if err := h.replace(ctx, m, opts, store); err != nil {
 			return err
 		}
+		if h.exists() && m.size == h.size { // no fence stands beside an object
+			return nil
+		}
 		return b.account(ctx, tx, m.size-h.size)
 	})
 	if err != nil {
