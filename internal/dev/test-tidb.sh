@@ -9,7 +9,7 @@ tidb-server -V | sed -n 1p
 
 failed=0
 run() { go test -count 1 -timeout 30m -run "$2" "./$1" || failed=1; }
-run internal/storage/sqlstore '^TestTiDB(Passes|Handles|Write|Reaches)|TrailingSpace|ForeignRow'
+run internal/storage/sqlstore '^TestTiDB(Passes|Handles|Write|Reaches|Listings)|TrailingSpace|ForeignRow'
 run httpapi/internal/s3 ServesS3Clients
 run internal/storage/backup 'RoundTrips|TrailingSpace|DatabaseKill'
 run internal/video/recording .
