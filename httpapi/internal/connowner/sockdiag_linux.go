@@ -3,6 +3,7 @@ package connowner
 import (
 	"encoding/binary"
 	"sync"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -51,7 +52,7 @@ func (e ends) diagRequest() diagRequest {
 	const all = ^uint32(0)
 
 	request := diagRequest{Family: unix.AF_INET6, Protocol: unix.IPPROTO_TCP, States: all}
-	request.Header = unix.NlMsghdr{Len: uint32(binary.Size(request)), Type: unix.SOCK_DIAG_BY_FAMILY, Flags: unix.NLM_F_REQUEST}
+	request.Header = unix.NlMsghdr{Len: uint32(unsafe.Sizeof(request)), Type: unix.SOCK_DIAG_BY_FAMILY, Flags: unix.NLM_F_REQUEST}
 	if e.client.Addr().Is4() {
 		request.Family = unix.AF_INET
 	}
@@ -91,21 +92,22 @@ func exchange(request diagRequest) (response diagResponse, err error) {
 
 // exchangeOn never blocks, because the kernel queues its response before the write returns.
 func exchangeOn(fd int, request diagRequest) (response diagResponse, err error) {
-	message, err := binary.Append(nil, binary.NativeEndian, request)
-	if err != nil {
-		return response, err
-	}
-	if _, err := unix.Write(fd, message); err != nil {
+	if _, err := unix.Write(fd, bytesOf(&request)); err != nil {
 		return response, err
 	}
 
-	buffer := make([]byte, 512)
-	n, err := unix.Read(fd, buffer)
+	// The kernel drops the attributes that follow the response in its datagram.
+	n, err := unix.Read(fd, bytesOf(&response))
 	if err != nil {
 		return response, err
 	}
-	if _, err := binary.Decode(buffer[:n], binary.NativeEndian, &response); err != nil || response.Header.Type != unix.SOCK_DIAG_BY_FAMILY {
+	if n < len(bytesOf(&response)) || response.Header.Type != unix.SOCK_DIAG_BY_FAMILY {
 		return response, ErrNoOwner
 	}
 	return response, nil
+}
+
+// bytesOf returns the memory of a kernel's struct. encoding/binary would cost as much as the lookup.
+func bytesOf[T diagRequest | diagResponse](message *T) []byte {
+	return unsafe.Slice((*byte)(unsafe.Pointer(message)), unsafe.Sizeof(*message))
 }
