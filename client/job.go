@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
@@ -32,6 +33,8 @@ type Job struct {
 	earlier string
 	// files is wire.Directory.Files, and source the path that commands take for the job.
 	files, source string
+	// hasFinished is true if the latest run has left no object. Inputs that arrive later then fail no reader.
+	hasFinished atomic.Bool
 }
 
 // Job returns the job of this name in a bucket, or in a set of buckets. Its first run creates it.
@@ -42,9 +45,10 @@ func (c *Client) Job(bucket wire.FrameDBID, name wire.JobName) *Job {
 // Then returns the job of this name whose inputs are the results of j. JobOptions.Folder stays empty for it.
 // On a directory, the keys of all steps are those of the files.
 func (j *Job) Then(name wire.JobName) *Job {
-	next := *j
-	next.name, next.earlier = name, jobwire.ResultsFolder(j.name)+j.earlier
-	return &next
+	return &Job{
+		client: j.client, bucket: j.bucket, directory: j.directory, files: j.files, source: j.source,
+		name: name, earlier: jobwire.ResultsFolder(j.name) + j.earlier,
+	}
 }
 
 // Jobs returns the jobs of a bucket or a set. If bucket is empty, it returns those of all buckets that

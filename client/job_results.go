@@ -20,6 +20,8 @@ type JobResultsOptions struct {
 	Selection wire.JobSelection
 	// MissingInputs includes the results whose inputs are gone.
 	MissingInputs bool
+	// Partial accepts an unfinished job, and gives no warning for objects without a result.
+	Partial bool
 	// OnEnd, if not nil, gets Left, MissingInputs and ScanError after the last result. If the connection broke, they count from
 	// there. Without it, a failed scan and results whose files are gone cause a warning in the client's
 	// Logger, or else in slog's default logger. Results of several functions cause a warning there in any case.
@@ -30,7 +32,8 @@ type JobResultsOptions struct {
 // keys. An item has the key of its input, and the size, content type and bytes of the result. Its readers
 // and files are closed when the loop goes on. An error is the last thing that is yielded.
 //
-// A directory is scanned first.
+// A directory is scanned first. If objects are left, ErrConflict follows the last result, unless this Job has run
+// to its end. Failed objects cause a warning in the client's Logger, or else in slog's default logger.
 func (j *Job) Results(ctx context.Context) iter.Seq2[*JobItem, error] {
 	return j.SelectedResults(ctx, wire.JobSelection{})
 }
@@ -48,11 +51,14 @@ func (j *Job) ReadResults(ctx context.Context, opts JobResultsOptions) iter.Seq2
 
 		for {
 			before := position
-			err := j.readResults(ctx, opts, position, func(item *JobItem) bool {
+			end, err := j.readResults(ctx, opts, position, func(item *JobItem) bool {
 				defer item.release()
 				position = string(item.Bucket) + "/" + string(item.stored)
 				return yield(item, nil)
 			})
+			if end != nil && !opts.Partial {
+				err = j.checkFinished(ctx, opts.Selection, *end, before != "")
+			}
 			if err == nil {
 				return
 			}
@@ -70,11 +76,11 @@ func (j *Job) ReadResults(ctx context.Context, opts JobResultsOptions) iter.Seq2
 
 var errResultsCut = wire.Errorf(wire.CodeUnavailable, "the connection has ended before the last result")
 
-// readResults makes one request. It returns nil after the last result, or when f returns false.
-func (j *Job) readResults(ctx context.Context, opts JobResultsOptions, after string, f func(*JobItem) bool) error {
+// readResults makes one request. It returns the counts that follow the last result, or nil when f returns false.
+func (j *Job) readResults(ctx context.Context, opts JobResultsOptions, after string, f func(*JobItem) bool) (*wire.JobProgress, error) {
 	body, err := j.openResults(ctx, opts, after)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer body.Close()
 
@@ -82,26 +88,50 @@ func (j *Job) readResults(ctx context.Context, opts JobResultsOptions, after str
 		m, err := jobwire.Read(in)
 		switch {
 		case err != nil:
-			return errResultsCut
+			return nil, errResultsCut
 		case m.Op == jobwire.OpEnd:
 			j.warnOfMixture(m.Mixture)
 			j.endResults(opts, m.Progress)
-			return nil
+			return m.Progress, nil
 		case m.Op == jobwire.OpError && m.Error != nil:
-			return m.Error
+			return nil, m.Error
 		case m.Op != jobwire.OpItem:
 			continue
 		}
 
 		item, err := newJobItem(j.client, m)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		item.Key = objects.Key(j.relative(strings.TrimPrefix(m.Item.Key, jobwire.ResultsFolder(j.name))))
 		if !f(item) {
-			return nil
+			return nil, nil
 		}
 	}
+}
+
+// checkFinished fails if objects are left. The end of a resumed stream has counted only the objects after its position.
+func (j *Job) checkFinished(ctx context.Context, selection wire.JobSelection, end wire.JobProgress, isResumed bool) error {
+	if !isResumed && end.Left+end.EarlierLeft+end.EarlierFailed == 0 {
+		return nil
+	}
+
+	status, err := j.Status(ctx)
+	if err != nil {
+		return err
+	}
+
+	left, failed := jobwire.MissingResults(selection, status, end)
+	isGrowing := status.Folder == "recordings/" // a live camera always has a new segment
+	if left > 0 && !isGrowing && !j.hasFinished.Load() {
+		return wire.Errorf(wire.CodeConflict,
+			"job %s is unfinished, so its results lack objects (%d): run it to its end, or set JobResultsOptions.Partial", j.name, left)
+	}
+
+	if left+failed > 0 {
+		j.readerLog().Warn("the results lack objects that are left or have failed", "job", j.name, "left", left, "failed", failed)
+	}
+	return nil
 }
 
 func (j *Job) openResults(ctx context.Context, opts JobResultsOptions, after string) (io.ReadCloser, error) {

@@ -167,6 +167,7 @@ func (j *Job) run(
 		})
 	}
 	workers.Wait()
+	j.hasFinished.Store(run.isComplete())
 
 	for line := range strings.Lines(run.summary.Drift) {
 		run.warnOfAgent(strings.TrimSpace(line))
@@ -179,6 +180,12 @@ func (j *Job) run(
 		return run.summary, callError(ctx, working.Err(), false)
 	}
 	return run.summary, run.err
+}
+
+// isComplete reports whether the run has seen all objects, and has left none.
+func (r *jobRun) isComplete() bool {
+	hasCounted := r.hasEnded && r.summary.Done > 0 && !r.summary.Counting
+	return hasCounted && r.summary.Left+r.summary.EarlierLeft == 0
 }
 
 // jobRun is one call of RunBatches.

@@ -75,6 +75,7 @@ func (d directory) finish(job *client.Job, opts client.JobOptions) *client.Job {
 func (d directory) wantRead(job *client.Job, opts client.JobResultsOptions, want string) {
 	d.fx.t.Helper()
 	got := ""
+	opts.Partial = true
 	opts.OnEnd = func(end wire.JobProgress) { got += fmt.Sprintf("(%d left, %d gone)", end.Left, end.MissingInputs) }
 
 	for result, err := range job.ReadResults(d.fx.t.Context(), opts) {

@@ -52,7 +52,7 @@ func (fx jobFixture) put(name, text string) {
 func (fx jobFixture) wantResults(want map[string]string) {
 	fx.Helper()
 	got := map[string]string{}
-	for result, err := range fx.Results(fx.Context()) {
+	for result, err := range fx.ReadResults(fx.Context(), client.JobResultsOptions{Partial: true}) {
 		fx.must(err)
 		data, err := result.Bytes(fx.Context())
 		fx.must(err)
@@ -117,6 +117,7 @@ func TestJob(t *testing.T) {
 		"SharesWhatItHasFetched":     testJobRecall,
 		"FindsTheRate":               testJobRate,
 		"EndsAtItsLimit":             testJobLimit,
+		"FailsAReaderIfUnfinished":   testJobUnfinished,
 		"StopsIfAllWorkersHang":      testJobHang,
 		"SparesWorkersForOthers":     testJobSpare,
 		"RefusesAChangedFunction":    testJobFingerprint,
@@ -127,6 +128,35 @@ func TestJob(t *testing.T) {
 			test(jobFixture{t, c.Job("corpus", wire.JobName(name)), store, client.JobOptions{Folder: name + "/"}})
 		})
 	}
+}
+
+func testJobUnfinished(fx jobFixture) {
+	wantRead := func(selection wire.JobSelection, wantCount int, wantErr error) {
+		fx.Helper()
+		var count int
+		var last error
+		for _, last = range fx.SelectedResults(fx.Context(), selection) {
+			if last == nil {
+				count++
+			}
+		}
+		if count != wantCount || !errors.Is(last, wantErr) {
+			fx.Errorf("got %d results and %v, want %d and %v", count, last, wantCount, wantErr)
+		}
+	}
+
+	fx.put("a", "a")
+	_, err := fx.Run(fx.Context(), fx.opts, echo)
+	fx.must(err)
+	fx.put("b", "b")
+	fx.put("c", "c")
+	wantRead(wire.JobSelection{}, 1, nil)
+
+	fx.opts.Limit = 1
+	_, err = fx.Run(fx.Context(), fx.opts, echo)
+	fx.must(err)
+	wantRead(wire.JobSelection{}, 2, wire.ErrConflict)
+	wantRead(wire.JobSelection{Include: []string{"a"}}, 1, nil)
 }
 
 func testJobSizes(fx jobFixture) {

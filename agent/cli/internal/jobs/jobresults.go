@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"mime"
 	"os"
-	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -21,6 +20,7 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/text/shell"
 )
 
@@ -54,8 +54,8 @@ type jobResultLine struct {
 
 type resultsFlags struct {
 	client.JobResultsOptions
-	escapeFormulas bool
-	partial        bool
+	escapeFormulas  bool
+	allowUnfinished bool
 }
 
 func jobResults(a *command.App) *cobra.Command {
@@ -81,7 +81,7 @@ func jobResults(a *command.App) *cobra.Command {
 	f.StringArrayVar(&selection.Include, "include", nil, "print only the results of inputs whose names match this pattern; may be repeated")
 	f.StringArrayVar(&selection.Exclude, "exclude", nil, "leave out the inputs whose names match this pattern; may be repeated")
 	f.BoolVar(&flags.MissingInputs, "missing-inputs", false, "also print the results whose inputs are gone")
-	f.BoolVar(&flags.partial, "partial", false, "succeed although the job is unfinished")
+	f.BoolVar(&flags.allowUnfinished, "partial", false, "succeed although the job is unfinished")
 	f.BoolVar(&flags.escapeFormulas, "escape-formulas", true, "in CSV, put an apostrophe before a text that a spreadsheet would compute")
 	f.VarP(resultsFormat{&a.Output}, "output", "o", "output format: json or csv")
 	f.Lookup("output").DefValue = string(command.FormatJSON)
@@ -113,6 +113,7 @@ func printJobResults(ctx context.Context, s *command.Session, args []string, fla
 
 	var end wire.JobProgress
 	flags.OnEnd = func(progress wire.JobProgress) { end = progress }
+	flags.Partial = true // the output is completed first, and its own file is not counted
 
 	write := printResultLines
 	if s.Output == formatCSV {
@@ -133,13 +134,13 @@ func printJobResults(ctx context.Context, s *command.Session, args []string, fla
 	if status, err = job.Status(ctx); err != nil { // after the reader's scan
 		return err
 	}
-	left, failed := missingResults(flags.Selection, status, end)
+	left, failed := jobwire.MissingResults(flags.Selection, status, end)
 	if isOutputAnInput {
 		left = max(left-1, 0)
 	}
 
 	see := s.CommandLine() + " job status " + command.Printable(shell.Join(where, string(status.Name)))
-	if left > 0 && !flags.partial && status.Folder != "recordings/" { // a live camera always has a new segment
+	if left > 0 && !flags.allowUnfinished && status.Folder != "recordings/" { // a live camera always has a new segment
 		return wire.Errorf(wire.CodeConflict, "job %s is unfinished, so the results lack objects (%d): run it to its end, or give --partial; see %s",
 			status.Name, left, see)
 	}
@@ -150,16 +151,6 @@ func printJobResults(ctx context.Context, s *command.Session, args []string, fla
 		s.Note("warning: the results lack files without a result (%d), and the last run has taken only %q", end.Left, status.Files)
 	}
 	return nil
-}
-
-// missingResults counts the objects that the last run has selected too, and that have no result.
-func missingResults(selection wire.JobSelection, status wire.Job, end wire.JobProgress) (left, failed int64) {
-	left, failed = status.Left, status.Failed
-	if !coversLastRun(selection, status) {
-		// The reader counts its own selection, but takes failed objects for left ones.
-		left, failed = min(left, max(end.Left-failed, 0)), 0
-	}
-	return left + status.EarlierLeft, failed + status.EarlierFailed
 }
 
 // noteOutputAmongInputs warns and returns true if the shell has sent the output to a file that the next run would process.
@@ -181,17 +172,6 @@ func noteOutputAmongInputs(ctx context.Context, s *command.Session, job *client.
 			command.Printable(shell.Quote(name)))
 	}
 	return isInput
-}
-
-// coversLastRun reports whether a selection has all the objects that a job's status counts. Those are the last run's.
-func coversLastRun(selection wire.JobSelection, status wire.Job) bool {
-	hasAll := func(patterns, wanted []string) bool {
-		return !slices.ContainsFunc(wanted, func(pattern string) bool { return !slices.Contains(patterns, pattern) })
-	}
-
-	hasKind := selection.Kind == "" || selection.Kind == status.Kind
-	hasIncluded := len(selection.Include) == 0 || (len(status.Include) > 0 && hasAll(selection.Include, status.Include))
-	return hasKind && hasIncluded && hasAll(status.Exclude, selection.Exclude)
 }
 
 func printResultLines(ctx context.Context, s *command.Session, job *client.Job, target command.JobTarget, flags resultsFlags) error {
