@@ -82,6 +82,7 @@ def test_failed_to_csv_keeps_the_previous_table(fs: FrameDBFileSystem, top: str,
     assert fs.cat(f"{top}/{name}") == b"old"
 
 
+@pytest.mark.usefixtures("hooks")
 @pytest.mark.parametrize("name", OPENERS)
 def test_dropped_file_is_stored(fs: FrameDBFileSystem, top: str, name: str) -> None:
     start(fs, f"{top}/{name}")
@@ -90,17 +91,19 @@ def test_dropped_file_is_stored(fs: FrameDBFileSystem, top: str, name: str) -> N
     assert unpacked(fs, f"{top}/{name}") == b"new"
 
 
-@pytest.fixture(params=["alone", "traced"])
-def tracer(request: pytest.FixtureRequest) -> Iterator[Any]:
-    """Also runs a test under a trace function, as debuggers and coverage tools install one."""
-    previous = sys.gettrace()
-    sys.settrace(previous if request.param == "alone" else lambda *_: None)
-    yield sys.gettrace()
-    sys.settrace(previous)
+@pytest.fixture(params=["alone", "traced", "profiled", "traced and profiled"])
+def hooks(request: pytest.FixtureRequest) -> Iterator[tuple[Any, Any]]:
+    """Also runs a test under the hooks of debuggers, coverage tools and profilers."""
+    tracer, profiler = sys.gettrace(), sys.getprofile()
+    sys.settrace((lambda *_: None) if "traced" in request.param else tracer)
+    sys.setprofile((lambda *_: None) if "profiled" in request.param else profiler)
+    yield sys.gettrace(), sys.getprofile()
+    sys.setprofile(profiler)
+    sys.settrace(tracer)
 
 
 @pytest.mark.parametrize("name", ["binary", "binary.gz"])
-def test_file_is_not_stored_if_an_exception_drops_it(fs: FrameDBFileSystem, top: str, name: str, tracer: Any) -> None:
+def test_file_is_not_stored_if_an_exception_drops_it(fs: FrameDBFileSystem, top: str, name: str, hooks: Any) -> None:
     def save_with_cleanup() -> None:
         try:
             pickle.dump([DATA[:200_000], sys.stdout], OPENERS[name](fs, path))
@@ -116,9 +119,10 @@ def test_file_is_not_stored_if_an_exception_drops_it(fs: FrameDBFileSystem, top:
         (lambda: OPENERS[name](fs, path).write(bytes(1 // 0)))()
     with pytest.raises(TypeError):
         save_with_cleanup()
-    assert (pickle.loads(unpacked(fs, path)), sys.gettrace(), sys.getprofile()) == ("old", tracer, None)
+    assert (pickle.loads(unpacked(fs, path)), sys.gettrace(), sys.getprofile()) == ("old", *hooks)
 
 
+@pytest.mark.usefixtures("hooks")
 def test_file_is_stored_if_the_end_of_a_generator_drops_it(fs: FrameDBFileSystem, top: str) -> None:
     def write() -> Iterator[str]:
         file = start(fs, f"{top}/binary")
