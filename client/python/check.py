@@ -66,7 +66,7 @@ STORE_TESTS = (
 QUICK = ["-m", "not slow"]
 TIERS = {"store": [*QUICK, *STORE_TESTS], "quick": QUICK, "slow": ["-m", "slow"], "newest": [], "oldest": []}
 USAGE = (
-    "usage: check.py bench [torch] | lint | models | page FILE [COMMAND] | python"
+    "usage: check.py bench [torch] | libraries | lint | models | page FILE [COMMAND] | python"
     " | test store|quick|slow|newest|oldest [pytest's arguments]"
 )
 
@@ -252,6 +252,13 @@ def models():
     return subprocess.run([python, "-m", "pytest", *options, "tests/real_models.py"], cwd=HERE).returncode
 
 
+def libraries():
+    """Write through `framedb://` with the current releases of other libraries."""
+    python = environment(*pythons()[-1], HERE / "libraries-requirements.txt")
+    command = [python, "-m", "pytest", "-p", "no:cacheprovider", *sys.argv[2:], "tests/real_libraries.py"]
+    return subprocess.run(command, cwd=HERE, env={**os.environ, "HF_UPDATE_DOWNLOAD_COUNTS": "0"}).returncode
+
+
 def page():
     """Run the examples on one page of the manual, as tests/manual.py describes."""
     command = [newest_environment(), str(HERE / "tests" / "manual.py"), *sys.argv[2:]]
@@ -281,6 +288,6 @@ if __name__ == "__main__":
     os.environ.setdefault("FRAMEDB_TEST_BINARY", str(CACHE / "framedb"))
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # each program that a test starts would compile its imports again
     CACHE.mkdir(parents=True, exist_ok=True)
-    verbs = {"bench": bench, "lint": lint, "models": models, "page": page, "python": interpreter, "test": test}
+    verbs = {verb.__name__: verb for verb in (bench, libraries, lint, models, page, test)} | {"python": interpreter}
     what = verbs.get(sys.argv[1] if len(sys.argv) > 1 else "")
     sys.exit(what() if what else USAGE)

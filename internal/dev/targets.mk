@@ -108,6 +108,10 @@ test-nginx: setup python-agent ## Test consumers behind nginx from conda-forge, 
 test-minio: setup python-agent ## Test jobs on s3:// and AWS's chain of credentials against MinIO from conda-forge, in a network without a route out
 	internal/dev/with-server.sh minio-server python3 client/python/check.py test newest tests/test_job_s3.py
 
+.PHONY: test-libraries
+test-libraries: setup python-agent ## Write through framedb:// with pandas, pyarrow, DuckDB, Dask, xarray, Zarr, datasets, PyTorch and Lightning; it downloads them
+	@python3 client/python/check.py libraries
+
 .PHONY: test-models
 test-models: setup python-agent ## Run the examples with real models; it downloads PyTorch, and the models from Hugging Face
 	@python3 client/python/check.py models

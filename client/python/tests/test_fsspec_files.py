@@ -13,6 +13,7 @@ import sys
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import fsspec
@@ -371,3 +372,22 @@ def test_info_has_an_etag_that_follows_the_bytes(fs: FrameDBFileSystem, top: str
         fs.pipe(f"{top}/a", data)
         etags.append(fs.info(f"{top}/a")["ETag"])
     assert etags[0] == etags[2] != etags[1]
+
+
+def test_library_is_wrapped_once_and_only_for_our_urls(monkeypatch: pytest.MonkeyPatch) -> None:
+    """real_libraries.py has the real `datasets`."""
+
+    class DownloadManager:
+        def __init__(self) -> None:
+            self.download_config = SimpleNamespace(use_etag=False)
+
+        def download(self, urls: object) -> bool:
+            return bool(self.download_config.use_etag)
+
+    original = DownloadManager.download
+    monkeypatch.setitem(sys.modules, "datasets", SimpleNamespace(DownloadManager=DownloadManager))
+    for _ in range(2):
+        FrameDBFileSystem._get_kwargs_from_urls("framedb://a/b")
+
+    assert DownloadManager.download.__wrapped__ is original
+    assert [DownloadManager().download({"train": [url]}) for url in ("framedb://a/b", "s3://a/b")] == [True, False]
