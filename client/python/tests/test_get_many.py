@@ -119,15 +119,28 @@ def test_data_set_of_a_bucket_leaves_out_only_our_objects(db: framedb.FrameDB, f
     assert f"results/{folder.job.name}.json" not in keys
 
 
-def test_data_set_pairs_objects_with_results(folder: Folder, caplog: pytest.LogCaptureFixture) -> None:
+def test_data_set_leaves_out_what_its_job_does_not_select(
+    db: framedb.FrameDB, folder: Folder, caplog: pytest.LogCaptureFixture
+) -> None:
+    folder.fill(3)
+    job = db.job(folder.path, folder.name, include="001")
+    job.run(lambda item: item.text())
+
+    with caplog.at_level(logging.WARNING):
+        assert list(ObjectDataset(folder.path, labels=job)) == [(b"001", "001")]
+    assert f"without a result of job {folder.name} (2)" in caplog.text
+
+
+def test_data_set_pairs_objects_with_results(folder: Folder) -> None:
     folder.fill(3)
     folder.job.run(lambda item: {"n": int(item.text())})
     folder.put({"001": b"changed", "new": b""})
 
-    with caplog.at_level(logging.WARNING):
-        data = ObjectDataset(folder.path, labels=folder.job)
+    with pytest.raises(framedb.ConflictError, match=r"unfinished.*\(2\)"):
+        ObjectDataset(folder.path, labels=folder.job)
+    assert len(ObjectDataset(folder.path, labels=folder.job, include="000")) == 1
+    data = ObjectDataset(folder.path, labels=folder.job, partial=True)
     assert list(data) == [(b"000", {"n": 0}), (b"002", {"n": 2})]
-    assert f"without a result of job {folder.name} (2)" in caplog.text
 
     with pytest.raises(framedb.NotFoundError, match="has no result"):
         ObjectDataset(folder.path, labels=folder.job, include="new")

@@ -127,7 +127,7 @@ def test_data_set_leaves_out_an_edited_file(
     folder.job.run(lambda item: item.text())
     write(tmp_path, {"b": b"dog"}, time=1e9 + 1)
 
-    data = ObjectDataset(folder.path, labels=folder.job)
+    data = ObjectDataset(folder.path, labels=folder.job, partial=True)
     assert [data[i] for i in range(len(data))] == [(b"cat", "cat")]
 
 

@@ -60,6 +60,7 @@ class ObjectDataset:
         labels: Job | None = None,
         transform: Callable[[bytes], Any] | None = None,
         include: str | Sequence[str] = (),
+        partial: bool = False,
         db: FrameDB | None = None,
     ) -> None:
         if not isinstance(folder, str) or not folder.partition("/")[0].strip("."):
@@ -94,7 +95,7 @@ class ObjectDataset:
             for key in sorted(keys):
                 self._keys.append(key.encode())
         else:
-            self._add_labeled(bucket, keys, labels)
+            self._add_labeled(bucket, keys, labels, partial)
 
     def _scan(self, bucket: str, prefix: str) -> None:
         """Bring the links of the folder up to date. Otherwise an edited file would come with its former label."""
@@ -132,7 +133,7 @@ class ObjectDataset:
             return False
         return isinstance(fields, dict) and str(fields.get("format")).startswith("framedb-job-")
 
-    def _add_labeled(self, bucket: str, keys: set[str], job: Job) -> None:
+    def _add_labeled(self, bucket: str, keys: set[str], job: Job, partial: bool) -> None:
         """Keep the keys that have a result. Results come in the order of their keys."""
         assert self._labels is not None
         for found_in, key, content_type, data in job._read_results(Reading(warns=False, in_pieces=False)):
@@ -143,7 +144,10 @@ class ObjectDataset:
         if not self._keys:
             remedy = "run that job on this folder first"
             raise NotFoundError(f"job {job.name} has no result for these objects", field="labels", remedy=remedy)
-        if missing := len(keys) - len(self._keys):
+
+        missing = len(keys) - len(self._keys)
+        if missing and not partial:
+            job._check_finished(job._request("GET", ""))
             _log.warning("the data set leaves out objects without a result of job %s (%d)", job.name, missing)
 
     def __len__(self) -> int:

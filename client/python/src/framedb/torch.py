@@ -52,8 +52,9 @@ class Objects(ObjectDataset, Dataset[Any]):  # type: ignore[misc]  # where torch
             ...
 
     An item is an object's bytes, or what `transform` makes of them in the worker. With `labels`, it is a pair of that
-    and the job's result for the object. Objects without a result are then left out, with a warning. `include`
-    selects objects as in a job. `db` defaults to the connection of `labels`, and else to `framedb.connect()`.
+    and the job's result for the object. An unfinished job raises ConflictError, unless `partial` is true. Objects that
+    have failed, or that the job does not select, are left out with a warning. `include` selects objects as in a job.
+    `db` defaults to the connection of `labels`, and else to `framedb.connect()`.
 
     Links are scanned first. The keys and the labels are then read once, and stay in memory. A batch's bytes are read
     in one request, so an object that was deleted meanwhile raises NotFoundError. Workers may be forked or spawned.
