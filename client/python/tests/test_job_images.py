@@ -161,13 +161,15 @@ REFUSED = [
     ("HDR", HEIC.replace(b"nclx\0\1\0\x0d", b"nclx\0\x09\0\x12")),
     ("HDR", hdr_png()),
     ("HDR", saved(PHOTO, "JPEG", comment=b"colrnclx\0\x09\0\x10")),
+    ("dark", saved(Image.fromarray(DEEP[:, :, 0] >> 4), "PNG")),
+    ("dark", rgb_tiff(DEEP >> 4)),
 ]
-CAVEATS = [
-    ("native=True", saved(Image.fromarray(DEEP[:, :, 0] >> 4), "PNG")),
-    ("native=True", rgb_tiff(DEEP >> 4)),
-    ("", saved(PHOTO, "JPEG", comment=b"colrnclx\0\x09\0\x10 \0\0tmap")),  # the marks of a gain map
-    *(("", saved(PHOTO, format)) for format in ("JPEG", "WEBP", "GIF", "PNG", "TIFF")),
-    *(("", data) for data in (HEIC, rgb_tiff(DEEP), tiff({}, {"subfiletype": 1}, (64, 16)))),
+ACCEPTED = [
+    saved(PHOTO, "JPEG", comment=b"colrnclx\0\x09\0\x10 \0\0tmap"),  # the marks of a gain map
+    *(saved(PHOTO, format) for format in ("JPEG", "WEBP", "GIF", "PNG", "TIFF")),
+    HEIC,
+    rgb_tiff(DEEP),
+    tiff({}, {"subfiletype": 1}, (64, 16)),
 ]
 
 
@@ -178,22 +180,23 @@ def test_image_refuses_a_file_that_it_would_not_give_whole(words: str, data: byt
             read()
 
 
-@pytest.mark.parametrize(("words", "data"), CAVEATS, ids=[words for words, _ in CAVEATS])
-def test_image_warns_of_what_it_loses(words: str, data: bytes, caplog: pytest.LogCaptureFixture) -> None:
+@pytest.mark.parametrize("data", ACCEPTED, ids=range(len(ACCEPTED)))
+def test_image_takes_other_files_without_a_warning(data: bytes, caplog: pytest.LogCaptureFixture) -> None:
     forget_caveats()
     item_of(data).image()
-    assert [words in message for message in caplog.messages] == [True] * bool(words)
+    assert caplog.messages == []
 
 
 def test_image_warning_comes_once_in_each_run(
-    db: framedb.FrameDB, folder: Folder, caplog: pytest.LogCaptureFixture
+    db: framedb.FrameDB, folder: Folder, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    folder.put({f"{n}.tiff": rgb_tiff(DEEP >> 4) for n in "ab"})
+    monkeypatch.setattr("framedb._encoding.photos._SAFE_LIBHEIF", (99,))
+    folder.put({f"{n}.heic": HEIC for n in "ab"})
     for version in (1, 2):
         job = db.job(folder.path, folder.name, fps=0, version=version)
         job.run(lambda frame: {"n": frame.number})
         assert job.table()["n"].to_pylist() == [0] * 2
-        assert caplog.text.count("is dark in 8 bits") == version
+        assert caplog.text.count("can attack its decoder") == version
 
 
 @pytest.mark.parametrize("mode", ["RGB", "L"])

@@ -16,10 +16,9 @@ from .pixels import from_pillow, on_white, to_bgr, upright
 from .tiff import Tiff
 
 # What a function cannot get of a file, and how to read that.
-_DIM = "uses only a small part of its 16 bits, so it is dark in 8 bits: scale item.numpy(native=True) yourself"
 _ALL_IMAGES = "read them all with PIL.ImageSequence on item.open(), or only the first with PIL.Image.open"
 _TO_SDR = "convert item.path to SDR, as with ffmpeg's filters zscale and tonemap, or take item.numpy(native=True)"
-_SCALE = "read them with item.numpy(native=True) in a job without fps, and scale them yourself"
+_SCALE = "read the samples with item.numpy(native=True) in a job without fps, and scale them yourself"
 _UNSAFE = "is HEIC, and a crafted file can attack its decoder, libheif {}: pip install --upgrade 'pillow-heif>=1.7'"
 
 _SAFE_LIBHEIF = (1, 23, 3)
@@ -73,7 +72,7 @@ def decode_photo(data: memoryview, format: str, width: int, height: int, native:
         maximum = header.maximum if header else 65535 if picture.dtype == "u2" else 255
         picture = on_white(picture, maximum)
         if maximum == 65535 and 0 < required("numpy").atleast_3d(picture)[:, :, :3].max() < _DIM_BELOW:
-            warn(_DIM)
+            raise InvalidArgumentError("it uses at most 14 of its 16 bits, and would be dark in 8 bits", remedy=_SCALE)
         picture = to_bgr(picture, maximum)
     return required("numpy").require(picture, requirements=["C", "W"])
 
