@@ -24,7 +24,7 @@ from jobs import Folder
 
 import framedb
 from framedb._encoding import names
-from framedb._encoding.forms import ANSWERS, decode, encode
+from framedb._encoding.forms import ANSWERS, decode, encode, with_lists
 from framedb._jobs.readers import export as job_export
 from framedb._jobs.readers import export_parquet
 from framedb._jobs.readers import table as job_table
@@ -242,15 +242,24 @@ def test_names_reach_the_table_through_the_agent(folder: Folder) -> None:
     assert folder.job.table().column_names == ["key", "label", "score"]
 
 
-@pytest.mark.parametrize(
-    "value", [{"best": Found("cat", 0.5)}, pd.Series({7: 0.5}), pd.Series({f"name {i}": i for i in range(50)})]
-)
-def test_lost_names_get_one_warning(
-    value: Any, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_lost_names_get_one_warning(caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(names, "_warned", set())
-    assert [encode(value)[0].count(";") for _ in range(2)] == [0, 0]
+    assert [encode({"best": Found("cat", 0.5)})[0].count(";") for _ in range(2)] == [0, 0]
     assert ["without its names" in record.message for record in caplog.records] == [True]
+
+
+@pytest.mark.parametrize(
+    "value",
+    [
+        {"counts": pd.Series(["cat", "dog", "dog"]).value_counts()},
+        pd.Series({7: 0.5}),
+        pd.Series({f"name {i}": i for i in range(50)}),
+    ],
+)
+def test_series_is_refused_if_it_would_lose_its_labels(value: Any) -> None:
+    for store in encode, with_lists:
+        with pytest.raises(framedb.InvalidArgumentError, match="to_dict"):
+            store(value)
 
 
 def test_table_reads_each_npz_as_results_does() -> None:

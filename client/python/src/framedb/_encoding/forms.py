@@ -23,7 +23,7 @@ from .._errors import InvalidArgumentError
 from .._optional import installed, required
 from .._values import parse_time
 from .answers import decode_answers
-from .names import are_fields, is_series, names_of, to_parameter, warn_of_lost_names
+from .names import are_fields, is_series, names_of, note_lost_names, to_parameter
 from .npz import INDEX, Bytes, early_array, from_npy, from_zip, plain_index, to_npy, to_zip
 
 NOTHING = "application/x-empty"
@@ -137,7 +137,7 @@ def split_as_lists(value: Any, place: Place = ()) -> tuple[Any, dict[Place, byte
     parts = _Parts(lists=True)
     plain = parts.split(value, place)
     for part in parts.named.values():
-        warn_of_lost_names(part)
+        note_lost_names(part)
     return plain, parts.bytes
 
 

@@ -10,6 +10,8 @@ from collections.abc import Mapping
 from typing import Any, TypeAlias
 from urllib.parse import quote, unquote
 
+from .._errors import InvalidArgumentError
+
 Names: TypeAlias = tuple[Any, ...]
 
 _log = logging.getLogger("framedb")
@@ -38,7 +40,7 @@ def are_fields(names: Names) -> bool:
 
 
 def to_parameter(value: Any, named: Mapping[tuple[Any, ...], Any]) -> str:
-    """Return what follows the content type of a value, and warn of the names that this lacks.
+    """Return what follows the content type of a value, and note the names that this lacks.
 
     `named` has the parts of the value that have names, by their places. Those of the value itself are kept, and those
     that all items of a list share.
@@ -55,7 +57,7 @@ def to_parameter(value: Any, named: Mapping[tuple[Any, ...], Any]) -> str:
     parameter = _parameter(kind, shared.pop()) if len(shared) == 1 else ""
 
     for place in named.keys() - (kept if parameter else ()):
-        warn_of_lost_names(named[place])
+        note_lost_names(named[place])
     return parameter
 
 
@@ -67,13 +69,16 @@ def _parameter(kind: str, names: Names) -> str:
     return parameter if len(parameter) <= _MAX_PARAMETER else ""
 
 
-def warn_of_lost_names(part: Any) -> None:
-    """Log a warning, once for each type."""
+def note_lost_names(part: Any) -> None:
+    """Refuse a Series, whose labels are data. A NamedTuple has its names in the program, so its type gets a warning."""
+    if is_series(part):
+        remedy = "return its to_dict(), or its to_numpy() if the labels do not matter"
+        raise InvalidArgumentError("result cannot be stored: it has a Series that would lose its labels", remedy=remedy)
+
     kind = type(part).__name__
     if kind not in _warned:
         _warned.add(kind)
-        remedy = "to_dict()" if is_series(part) else "_asdict()"
-        _log.warning("a %s in this result is stored without its names: to keep them, return its %s", kind, remedy)
+        _log.warning("a %s in this result is stored without its names: to keep them, return its _asdict()", kind)
 
 
 def with_names(content_type: str, value: Any) -> Any:
