@@ -70,9 +70,12 @@ def test_doubt_spares_a_text_of_two_lines() -> None:
 
 
 @pytest.mark.parametrize("orient", ["columns", "index", "split", "table"])
-def test_json_of_pandas_stays_one_row_with_a_warning(orient: str) -> None:
+def test_json_of_pandas_is_not_taken_for_one_row(orient: str) -> None:
     text = pd.DataFrame({"a": [1, 2], "b": ["x", "y"]}).to_json(orient=orient)
-    assert len(read("a.json", text, warnings := [])) == 1
+    with pytest.raises(framedb.InvalidArgumentError, match='orient="records"'):
+        read("a.json", text)
+
+    assert len(read("a.json", '{"data": [{"a": 1}]}', warnings := [])) == 1
     assert ['orient="records"' in warning for warning in warnings] == [True]
 
     for other in f"{text}\n\n{text}", '{"a": 1}', '{"a": {"b": 1}, "c": {"d": 1}}':

@@ -65,6 +65,17 @@ def without_digits(text: str) -> str:
     return _DIGITS.sub("0", text)
 
 
+def is_table_of_pandas(fields: dict[str, Any]) -> bool:
+    """Report whether a JSON object has the row numbers or the keys that `DataFrame.to_json` writes."""
+    if not looks_like_table(fields):
+        return False
+    if isinstance(fields.get("data"), list):
+        return "columns" in fields or "schema" in fields
+
+    first = next(iter(fields.values()))
+    return all(map(str.isdigit, fields)) or all(map(str.isdigit, first))
+
+
 def looks_like_table(fields: dict[str, Any]) -> bool:
     """Report whether a JSON object has columns, as pandas writes by default, or has its rows in `data`."""
     if isinstance(rows := fields.get("data"), list):

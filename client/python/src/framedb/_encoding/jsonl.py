@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from .._errors import InvalidArgumentError
-from .dialect import looks_like_table
+from .dialect import is_table_of_pandas, looks_like_table
 from .lines import FENCE, UNDECODED, Lines, MalformedError, Record, has_undecoded_bytes
 
 _BLANK = " \t\n\ufeff\x1a"  # files that were joined have marks in the middle, and DOS ends a file with Ctrl-Z
@@ -36,9 +36,11 @@ def read_jsonl(lines: Lines, warn: Callable[[str], None]) -> Iterator[Record]:
         except MalformedError as e:
             record = Record(None, lines.number, str(e))
 
-        yield record
         if is_first and record.fields and looks_like_table(record.fields) and _is_at_end(lines):
+            if is_table_of_pandas(record.fields):
+                raise InvalidArgumentError("it has a whole table in one line", remedy=_AS_LINES)
             warn(f"it is read as one row, but looks like a whole table: {_AS_LINES}")
+        yield record
         is_first = False
 
 

@@ -33,7 +33,7 @@ class RowJob(Job):
     returned as `value`. Each value of a generator has a dict of its own, with its `part`.
     `table` has a row for each value that is not None.
 
-    In CSV, titles above the header are skipped with a warning. An empty record and a repeated header get no call, but
+    In CSV, titles above the header need the option `header`. An empty record and a repeated header get no call, but
     keep their numbers, so `row` matches the index of `pandas.read_csv`. A row with too many cells or an open quote
     fails alone. A workbook's formula gives its saved value, and its row fails if there is none.
 
