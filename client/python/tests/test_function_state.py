@@ -45,7 +45,7 @@ def test_ordered_frames_stay_on_one_thread(inputs: Numbered) -> None:
 @only("frames")
 @pytest.mark.parametrize("error", [ValueError, KeyboardInterrupt])
 @pytest.mark.parametrize("resume", [True, False])
-def test_video_restarts_where_resume_says(
+def test_counter_is_right_after_a_break(
     db: framedb.FrameDB, inputs: Numbered, error: type[BaseException], resume: bool, caplog: pytest.LogCaptureFixture
 ) -> None:
     inputs.fill(30)
@@ -54,9 +54,8 @@ def test_video_restarts_where_resume_says(
         job.run(counter)
     job.run(counter)
 
-    resumes = resume and error is KeyboardInterrupt
-    assert inputs.answers() == ([*range(1, 20), *range(1, 12)] if resumes else list(range(1, 31)))
-    assert caplog.text.count("resume=False") == resumes
+    assert inputs.answers() == list(range(1, 31))
+    assert "resume=False" not in caplog.text
 
 
 @only("frames")
@@ -93,7 +92,7 @@ def test_video_begins_again_once_and_keeps_its_frames_meanwhile(inputs: Numbered
 
 
 @only("frames")
-def test_frame_that_has_failed_in_an_earlier_run_restarts_nothing(inputs: Numbered) -> None:
+def test_video_begins_again_once_the_failed_frame_of_an_earlier_run_succeeds(inputs: Numbered) -> None:
     def function(frame: framedb.JobFrame) -> dict[str, Any]:
         calls.append(frame.number)
         return 1 / 0 if frame.number == 1 and calls.count(1) < 5 else {"restarted": frame.restarted}
@@ -102,7 +101,7 @@ def test_frame_that_has_failed_in_an_earlier_run_restarts_nothing(inputs: Number
     inputs.fill(3)
     for _ in range(2):
         inputs.run(function, errors="warn")
-    assert calls == [0, 1, 1, 1, 2, 1, 1]
+    assert calls == [0, 1, 1, 1, 2, 1, 1, 0, 1, 2]
 
 
 @only("frames")

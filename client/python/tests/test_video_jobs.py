@@ -103,7 +103,26 @@ def test_frame_that_fails_fails_alone(db: framedb.FrameDB, folder: Folder, tmp_p
 
     bad, calls = -1, []
     job.run(function, keep_results=True)
-    assert (calls, job.table()["n"].to_pylist()) == ([(1, True)], [0, 1, 2, 3])
+    assert calls == [(1, True), (0, True), (1, False), (2, False), (3, False)]  # the function reads `restarted`
+    assert job.table()["n"].to_pylist() == [0, 1, 2, 3]
+
+
+@pytest.mark.parametrize("done", [1, 3])
+def test_counter_gets_an_interrupted_video_from_its_start(
+    db: framedb.FrameDB, folder: Folder, tmp_path: Path, done: int
+) -> None:
+    folder.put({"v.mp4": make(tmp_path / "v.mp4").read_bytes()})
+    job, seen = db.job(folder.path, folder.name, fps=2), []
+
+    def count(frame: framedb.JobFrame) -> dict[str, Any]:
+        if frame.restarted:
+            seen.clear()
+        seen.append(frame.number)
+        return {"count": len(seen)}
+
+    job.run(count, limit=done)
+    job.run(count, keep_results=True)
+    assert job.table()["count"].to_pylist() == [1, 2, 3, 4]
 
 
 def test_replaced_video_begins_again(db: framedb.FrameDB, folder: Folder, tmp_path: Path) -> None:

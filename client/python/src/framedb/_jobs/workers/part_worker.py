@@ -97,11 +97,11 @@ class PartWorker:
 
     def may_replay(self) -> bool:
         """Report whether a replay could give the function an unbroken video."""
-        return self.replay.is_expected() and not self.answers.failed()
+        return self.replay.is_allowed and not self.answers.failed()
 
     def begin_replay(self) -> None:
         """Let the next pass call the function for the answered frames too."""
-        note = f"{self.item.key} begins again after an error, because the function reads `restarted`"
+        note = f"{self.item.key} begins again after a break, because the function reads `restarted`"
         self._kind.calls.warn_once("replay", note)
         self._run.replayed.add(self.name)
         self.replay.end()
