@@ -240,7 +240,7 @@ def test_url_shares_its_checkpoints_with_another_prefix(
 ) -> None:
     def run(job: framedb.Job) -> list[str]:
         calls: list[str] = []
-        job.run(lambda row: calls.append(row["image"]))
+        job.run(lambda row: calls.append(row["image"]), keep_results=True)
         return calls
 
     urls = lake.put("train", {"a.csv": b"image,n\na,1\nb,1\n"}), lake.put("test", {"a.csv": b"image,n\na,1\nc,1\n"})

@@ -41,15 +41,21 @@ def calls(job: framedb.Job) -> int:
 
 
 @pytest.mark.parametrize("table", ["a.csv", "b.csv"])
-def test_rows_of_another_folder_warn_while_that_exists(handle: Handle, table: str, tmp_path: Path, caplog: Any) -> None:
-    calls(handle("first", [1, 2]))
+@pytest.mark.parametrize("others", [[], [5]])
+def test_rows_take_no_answers_of_another_folder_unasked(
+    handle: Handle, table: str, others: list[int], tmp_path: Path, caplog: Any
+) -> None:
+    handle("first", [1, 2]).run(len)
     (tmp_path / "first").rename(tmp_path / "away")
-    assert (calls(handle("moved", [1, 2], table=table)), calls(handle("train", [3, 4]))) == (0, 2)
+    assert handle("moved", [1, 2], table=table).run(len).restored == 2
+    handle("train", [3, 4]).run(len)
     assert "take the answers" not in caplog.text
 
-    assert calls(handle("test", [3, 4, 5], table=table)) == 1
-    (warning,) = [text for text in caplog.messages if "take the answers" in text]
-    assert all(words in warning for words in ("train'", "another name"))
+    test = handle("test", [3, 4, *others], table=table)
+    for _ in range(2):
+        with pytest.raises(framedb.JobFailedError, match=r"train'.*another name.*keep_results"):
+            test.run(len)
+    assert test.run(len, keep_results=True).restored == 2
 
 
 @pytest.mark.parametrize("kind", ["files", "rows", "frames"])

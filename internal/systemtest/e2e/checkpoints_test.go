@@ -116,9 +116,11 @@ func (p *project) expect(printed, word string, want []string) {
 	}
 }
 
-// moveTo copies the project without its files' times, and without any agent's data.
+// moveTo copies the project without its files' times, and without any agent's data. As on another machine, the
+// former inputs are gone.
 func (p *project) moveTo(dir string) {
 	output(p.t, "cp", "-r", filepath.Join(p.dir, "inputs"), filepath.Join(p.dir, "checkpoints"), dir)
+	output(p.t, "rm", "-r", filepath.Join(p.dir, "inputs"))
 	p.dir = dir
 }
 

@@ -7,6 +7,7 @@ import re
 import threading
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
+from ..._errors import ConflictError
 from ..function.function_change import describe_change, other_functions
 from ..lines.calls import Calls
 from ..lines.hashtable import HashTable
@@ -26,6 +27,10 @@ _MAYBE_SPECIAL = re.compile(rb'",(?:"reads":"[a-z]*s|' + FAILED + b")")
 _REJECTED = re.compile(rb'\{"rejected":"(?P<hash>[0-9a-f]{32})"\}\n')  # older readers take any `hash` for an answer
 
 
+class OtherFolderError(ConflictError):
+    """A row would take the answer of another folder. Its table gets no further attempt in this run."""
+
+
 class PartCheckpoints:
     """`frames` is the field of the hello, or None for rows. Any thread may use it."""
 
@@ -43,6 +48,8 @@ class PartCheckpoints:
         self.has_blocks = bool(index.fingerprints)
         self.has_skipped = False
         """The agent has got or had an answer that the directory lacks."""
+        self.shares_with_other_folders = True
+        """A row may take the answer of an equal row in another folder. A run must ask for that."""
 
         self._lock = threading.Lock()  # guards all below
         self._unconfirmed: dict[tuple[str, str, str], Sequence[Entry]] = {}  # by the bucket, the key and the label
@@ -118,9 +125,15 @@ class ObjectCheckpoints:
     def note_restored(self, head: re.Match[bytes]) -> None:
         """Follow a part that has taken one of the `lines`."""
         if self._other_folder and self._of_other_folder.get(digest_in(head, "hash")):
-            self._warn_of_other_folder(self._other_folder)
+            self._check_other_folder(self._other_folder)
 
-    def _warn_of_other_folder(self, path: str) -> None:
+    def _check_other_folder(self, path: str) -> None:
+        """Refuse, or warn. A row may name a file beside its table, so an equal row may have another answer."""
+        if not self._run.shares_with_other_folders:
+            message = f"its rows would take the answers of equal rows in the folder {path!r}"
+            remedy = "give this job another name, or if that folder is a copy, give run() keep_results=True"
+            raise OtherFolderError(message, remedy=remedy)
+
         note = "rows of %r take the answers of equal rows in the folder %r: %s"
         remedy = "unless that is a copy, give this job another name, because a row may name a file beside its table"
         self._run.index.folder.warn_once(note, self._group.key, path, remedy)
@@ -143,7 +156,7 @@ class ObjectCheckpoints:
         if self._group.is_cancelled_copy(spare, text):
             return False
         if self._group.is_of_other_inputs(spare):
-            self._warn_of_other_folder(spare.block.folder)
+            self._check_other_folder(spare.block.folder)
 
         self._copies.append(spare.origin().before(text))
         self._size += len(text)

@@ -50,6 +50,8 @@ class CheckpointDir:
             checkpoints = run.checkpoints = sync.checkpoints(function)
             if (change := checkpoints.change()) and (refusal := run.refusal_of(change)):
                 raise refusal
+            if isinstance(checkpoints, PartCheckpoints):
+                checkpoints.shares_with_other_folders = run.keeps_results
 
         end = work(run)
         if checkpoints.may_lack_results():

@@ -10,7 +10,7 @@ from ..._encoding.forms import SKIPPED
 from ..._errors import Error
 from ..._video.losses import DamagedVideoError
 from ..answers.part_answers import Answers, Saver
-from ..answers.part_checkpoints import ObjectCheckpoints, PartCheckpoints
+from ..answers.part_checkpoints import ObjectCheckpoints, OtherFolderError, PartCheckpoints
 from ..answers.source_identity import source_of
 from ..causes import cause_of
 from ..executor.parts import Part, PartKind
@@ -235,6 +235,9 @@ class PartWorker:
             return
 
         self.saver.save()
+        if isinstance(self.error, OtherFolderError):
+            self._fail({"message": str(self.error), "final": True, "bad_input": True})
+            return
         if self.error is not None:
             self._fail({**cause_of(self.error), "outage_ms": round(1000 * self._run.limiter.outage())})
             return
