@@ -263,7 +263,7 @@ def test_directory_is_scanned_for_its_readers(caplog: pytest.LogCaptureFixture) 
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("home")
-def test_directory_gets_no_export_as_an_input_in_silence(caplog: pytest.LogCaptureFixture) -> None:
+def test_directory_gets_no_export_as_an_input() -> None:
     write("pets/a", "cat")
 
     with framedb.connect() as db:
@@ -271,16 +271,13 @@ def test_directory_gets_no_export_as_an_input_in_silence(caplog: pytest.LogCaptu
         job.run(framedb.JobItem.text)
         assert [job.export(path) for path in ("pets.csv", "pets/out/a.csv", "pets/out/")] == [1, 1, 1]
         db.job("./pets", "kinds", exclude="*.jsonl").export("pets/kinds.jsonl", partial=True)
-        assert "for an input" not in caplog.text
 
-        job.export("pets/kinds.csv")
-        assert "exclude='kinds.csv'" in caplog.text
-        with pytest.raises(framedb.InvalidArgumentError, match=r"would be an input.*exclude="):
-            job.export("pets/masks/")
-        assert not Path("pets/masks").exists()
+        for name in "pets/kinds.csv", "pets/masks/":
+            with pytest.raises(framedb.InvalidArgumentError, match=r"would be an input.*exclude="):
+                job.export(name)
+            assert not Path(name).exists()
 
         for name in ("pets/own.csv", "pets/own.jsonl", "pets/own.parquet"):
-            assert [job.export(name), job.export(name)] == [1, 1]
             write(name, "key,text\nmenu.open,Open")
             with pytest.raises(framedb.InvalidArgumentError, match="would be lost"):
                 job.export(name)

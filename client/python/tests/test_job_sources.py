@@ -229,15 +229,17 @@ def test_file_cancels_only_its_own_checkpoints(local: framedb.FrameDB, rows: Any
 
 
 @pytest.mark.parametrize("ending", ["csv", "jsonl", "parquet"])
-def test_export_replaces_an_earlier_export_but_no_other_input(local: framedb.FrameDB, ending: str) -> None:
+def test_export_tells_an_earlier_export_from_another_input(local: framedb.FrameDB, ending: str) -> None:
     job, name = local.job(".", "size", include=["=*", "out.*"]), f"out.{ending}"
     write("=monday")
     job.run(lambda item: item.size)
-    assert job.export(name) == job.export(name) == 1
+    assert job.export(f"other.{ending}") == 1
 
+    Path(f"other.{ending}").rename(name)
     Path("=monday").rename("=tuesday")
     job.run(lambda item: item.size)
-    assert job.export(name) == 2
+    with pytest.raises(framedb.InvalidArgumentError, match="would be an input"):
+        job.export(name)
 
     for row in {"key": "a.csv"}, {"note": "mine", "key": "=tuesday"}:
         options = {"orient": "records", "lines": True} if ending == "jsonl" else {"index": False}

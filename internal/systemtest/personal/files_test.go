@@ -41,3 +41,22 @@ func TestCommandsTakeAFileOrAPattern(t *testing.T) {
 	agenttest.Must(t, os.RemoveAll(u.path("d[1]")))
 	u.run("job results ./d[1] words --partial", 0, `"x/c.txt"`, "the scan has failed")
 }
+
+func TestResultsRefuseAnOutputAmongTheInputs(t *testing.T) {
+	t.Parallel()
+	u := newUser(t, "data")
+	u.write("d/a.txt", "one")
+	u.run("job run ./d words --exclude *.jsonl -- wc -w", 0, "words 1 0 0 1")
+
+	for name, want := range map[string]int{"d/out.jsonl": 0, "d/out.csv": 4} {
+		out, err := os.Create(u.path(name))
+		agenttest.Must(t, err)
+		defer out.Close()
+
+		cmd := u.command("job results ./d words --partial")
+		cmd.Stdout = out
+		if err := cmd.Run(); cmd.ProcessState.ExitCode() != want {
+			t.Errorf("%s: got %v, want the exit code %d", name, err, want)
+		}
+	}
+}

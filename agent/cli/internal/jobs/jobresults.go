@@ -111,9 +111,13 @@ func printJobResults(ctx context.Context, s *command.Session, args []string, fla
 			status.Name, status.Folder, folder)
 	}
 
+	if err := checkOutputIsNoInput(ctx, s, job, target); err != nil {
+		return err
+	}
+
 	var end wire.JobProgress
 	flags.OnEnd = func(progress wire.JobProgress) { end = progress }
-	flags.Partial = true // the output is completed first, and its own file is not counted
+	flags.Partial = true // the output is completed first
 
 	write := printResultLines
 	if s.Output == formatCSV {
@@ -123,7 +127,6 @@ func printJobResults(ctx context.Context, s *command.Session, args []string, fla
 		return err
 	}
 
-	isOutputAnInput := noteOutputAmongInputs(ctx, s, job, target)
 	if end.ScanError != "" {
 		s.Note("warning: the scan has failed, so the results are for the files as last seen: %s", command.Printable(end.ScanError))
 	}
@@ -135,9 +138,6 @@ func printJobResults(ctx context.Context, s *command.Session, args []string, fla
 		return err
 	}
 	left, failed := jobwire.MissingResults(flags.Selection, status, end)
-	if isOutputAnInput {
-		left = max(left-1, 0)
-	}
 
 	see := s.CommandLine() + " job status " + command.Printable(shell.Join(where, string(status.Name)))
 	if left > 0 && !flags.allowUnfinished && status.Folder != "recordings/" { // a live camera always has a new segment
@@ -153,25 +153,24 @@ func printJobResults(ctx context.Context, s *command.Session, args []string, fla
 	return nil
 }
 
-// noteOutputAmongInputs warns and returns true if the shell has sent the output to a file that the next run would process.
-func noteOutputAmongInputs(ctx context.Context, s *command.Session, job *client.Job, target command.JobTarget) bool {
+// checkOutputIsNoInput fails if the shell has sent the output to a file that the next run would process.
+func checkOutputIsNoInput(ctx context.Context, s *command.Session, job *client.Job, target command.JobTarget) error {
 	out, isFile := s.Out.(*os.File)
 	if !isFile || target.Path == "" {
-		return false
+		return nil
 	}
 
 	path, _ := os.Readlink(fmt.Sprintf("/proc/self/fd/%d", out.Fd())) // only Linux has it
 	name, isBelow := strings.CutPrefix(path, target.Path+"/")
 	if !isBelow {
-		return false
+		return nil
 	}
 
-	isInput, _ := job.SelectsFile(ctx, name) // the results are complete in any case
-	if isInput {
-		s.Note("warning: the next run takes this output for an input: write it to another directory, or run the job with --exclude %s",
-			command.Printable(shell.Quote(name)))
+	if isInput, _ := job.SelectsFile(ctx, name); !isInput { // reading the results reports any error
+		return nil
 	}
-	return isInput
+	return wire.Errorf(wire.CodeConflict, "the next run would take the output for an input: delete %s and write to another directory, "+
+		"or run the job with --exclude %[1]s", command.Printable(shell.Quote(name)))
 }
 
 func printResultLines(ctx context.Context, s *command.Session, job *client.Job, target command.JobTarget, flags resultsFlags) error {

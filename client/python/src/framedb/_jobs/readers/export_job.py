@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import functools
-import logging
 import os
 from collections.abc import Callable, Generator, Iterator, Sequence
 from dataclasses import dataclass
@@ -24,8 +23,6 @@ from .flatten import FlatRows
 from .reading import Reading
 from .result_rows import Result, ResultRows
 from .results import ListedInput
-
-_log = logging.getLogger("framedb")
 
 
 @dataclass(frozen=True)
@@ -56,7 +53,7 @@ class JobExport:
             raise invalid("flatten" if flatten else "columns", f"a directory gets whole results: {remedy}")
 
         if not is_folder and isinstance(path, (str, os.PathLike)):
-            self._refuse_original(Path(path).expanduser(), may_be_export=True)
+            self._refuse_input(Path(path).expanduser(), may_be_export=True)
 
         reading.in_pieces = not is_folder
         with contextlib.closing(self.read(reading)) as results:
@@ -64,24 +61,15 @@ class JobExport:
                 return self._write_files(results, Path(path).expanduser())
 
             rows = (FlatRows if flatten else ResultRows)(results, self.bucket, columns, bool(self.directory))
-            count = export(rows, path, reading, escape_formulas)
-
-        written = Path(path).expanduser()
-        if self._is_input(written):
-            note = "the next run takes the export %r for an input: write it elsewhere, or give the job exclude=%r"
-            _log.warning(note, str(written), name_below(self.directory, written))
-        return count
+            return export(rows, path, reading, escape_formulas)
 
     def write_inputs(self, path: str | os.PathLike[str], rows: ResultRows, reading: Reading, escapes: bool) -> int:
-        """Do the work of `Job.export` with `inputs=True`. The next run would pay for each row of such an input."""
+        """Do the work of `Job.export` with `inputs=True`."""
         if names_folder(path):
             raise invalid("inputs", "a directory gets whole results: leave it out, or give a file such as results.csv")
 
         if isinstance(path, (str, os.PathLike)):
-            file = Path(path).expanduser()
-            self._refuse_original(file)
-            if self._is_input(file):
-                raise invalid("path", f"{str(file)!r} would be an input of the job: {self._remedy(file)}")
+            self._refuse_input(Path(path).expanduser())
         return export(rows, path, reading, escapes)
 
     def _write_files(self, results: Iterator[Result], folder: Path) -> int:
@@ -101,7 +89,13 @@ class JobExport:
 
         return export_files(self._with_relative_paths(results), folder, is_refused)
 
-    def _refuse_original(self, file: Path, may_be_export: bool = False) -> None:
+    def _refuse_input(self, file: Path, may_be_export: bool = False) -> None:
+        """Refuse a file that is an input, or that the next run would process and add to the results."""
+        self._refuse_original(file, may_be_export)
+        if self._is_input(file):
+            raise invalid("path", f"{str(file)!r} would be an input of the job: {self._remedy(file)}")
+
+    def _refuse_original(self, file: Path, may_be_export: bool) -> None:
         if not os.path.isfile(file):  # noqa: PTH113
             return
 
