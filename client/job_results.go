@@ -121,7 +121,7 @@ func (j *Job) checkFinished(ctx context.Context, selection wire.JobSelection, en
 		return err
 	}
 
-	left, failed := jobwire.MissingResults(selection, status, end)
+	left, failed := jobwire.MissingResults(selection, j.files, status, end)
 	isGrowing := status.Folder == "recordings/" // a live camera always has a new segment
 	if left > 0 && !isGrowing && !j.hasFinished.Load() {
 		return wire.Errorf(wire.CodeConflict,

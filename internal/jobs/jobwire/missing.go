@@ -6,13 +6,20 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// MissingResults counts the objects that the last run has selected too, and that have no result.
+// MissingResults counts the objects that the last run has selected too, and that have no result. If the reader names
+// other files of a directory than that run, all of the reader's files count.
 // end is the progress with which a reader's stream for that selection has ended.
-func MissingResults(selection wire.JobSelection, status wire.Job, end wire.JobProgress) (left, failed int64) {
-	left, failed = status.Left, status.Failed
-	if !coversLastRun(selection, status) {
-		// The reader counts its own selection, but takes failed objects for left ones.
-		left, failed = min(left, max(end.Left-failed, 0)), 0
+func MissingResults(selection wire.JobSelection, files string, status wire.Job, end wire.JobProgress) (left, failed int64) {
+	// The reader counts its own selection, but takes failed objects for left ones.
+	own := max(end.Left-status.Failed, 0)
+
+	switch {
+	case files != status.Files:
+		left, failed = own, end.Left-own
+	case coversLastRun(selection, status):
+		left, failed = status.Left, status.Failed
+	default:
+		left = min(status.Left, own)
 	}
 	return left + status.EarlierLeft, failed + status.EarlierFailed
 }

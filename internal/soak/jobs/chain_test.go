@@ -99,7 +99,7 @@ func (r *round) runStep(s *step) {
 	}
 
 	s.known = map[place][]byte{}
-	for result, err := range s.job.Results(r.t.Context()) {
+	for result, err := range s.job.ReadResults(r.t.Context(), client.JobResultsOptions{Partial: true}) { // an earlier step may be behind
 		agenttest.Must(r.t, err)
 		got, err := result.Bytes(r.t.Context())
 		agenttest.Must(r.t, err)

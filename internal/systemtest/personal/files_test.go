@@ -30,7 +30,7 @@ func TestCommandsTakeAFileOrAPattern(t *testing.T) {
 		t.Errorf("got %s, want no file that no job has asked for", got)
 	}
 
-	u.run("job results ./d[1] words -o csv", 0, "lack files without a result (1)")
+	u.run("job results ./d[1] words -o csv", 4, "unfinished, so the results lack objects (1)")
 	u.run("job run ./d[1]/*.jpg"+countWords, 3, `matches "*.jpg"`)
 	u.run("job run ./d[1]/[a"+countWords, 2, "is not a pattern")
 	u.run("backup create ./d[1]/b.md --target ./backups", 2, "is not a directory")

@@ -137,7 +137,7 @@ func printJobResults(ctx context.Context, s *command.Session, args []string, fla
 	if status, err = job.Status(ctx); err != nil { // after the reader's scan
 		return err
 	}
-	left, failed := jobwire.MissingResults(flags.Selection, status, end)
+	left, failed := jobwire.MissingResults(flags.Selection, target.Files, status, end)
 
 	see := s.CommandLine() + " job status " + command.Printable(shell.Join(where, string(status.Name)))
 	if left > 0 && !flags.allowUnfinished && status.Folder != "recordings/" { // a live camera always has a new segment
@@ -146,9 +146,6 @@ func printJobResults(ctx context.Context, s *command.Session, args []string, fla
 	}
 	if left+failed > 0 {
 		s.Note("warning: the results lack objects that are left or have failed (%d): see %s", left+failed, see)
-	}
-	if status.Files != target.Files && end.Left > 0 { // the status has not counted the other files
-		s.Note("warning: the results lack files without a result (%d), and the last run has taken only %q", end.Left, status.Files)
 	}
 	return nil
 }
