@@ -120,9 +120,7 @@ def test_lost_segments_warn_once(
     assert (calls_of(job, answer), caplog.text.count("empty or a dangling symlink")) == (2, 1)
 
 
-def test_directory_that_is_a_dangling_symlink_warns(
-    db: framedb.FrameDB, tmp_path: Path, caplog: pytest.LogCaptureFixture
-) -> None:
+def test_directory_that_is_a_dangling_symlink_is_refused(db: framedb.FrameDB, tmp_path: Path) -> None:
     (tmp_path / "checkpoints").symlink_to("unmounted")
-    db.job("jobs/docs/", "words", checkpoint_dir=tmp_path / "checkpoints")
-    assert "dangling symlink" in caplog.text
+    with pytest.raises(framedb.InvalidArgumentError, match="dangling symlink"):
+        db.job("jobs/docs/", "words", checkpoint_dir=tmp_path / "checkpoints")

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import logging
 import os
 import stat
 from collections.abc import Iterable, Iterator
@@ -71,7 +70,7 @@ def checkpoint_root(given: Any) -> str:
 
     root = os.path.expanduser(text)
     if os.path.islink(root.rstrip("/")) and not os.path.exists(root):
-        logging.getLogger("framedb").warning("checkpoint_dir %r is a dangling symlink: check its mount", text)
+        raise invalid("checkpoint_dir", f"{text!r} is a dangling symlink: check its mount, or create its target")
     return os.path.realpath(root)
 
 
