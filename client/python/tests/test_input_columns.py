@@ -44,14 +44,13 @@ def test_inputs_keep_their_negative_numbers(folder: Folder, job: framedb.RowJob,
     assert "LA,-118.27," in (tmp_path / "out.csv").read_text()
 
 
-def test_inputs_that_name_columns_warn(
-    folder: Folder, job: framedb.RowJob, tmp_path: Path, caplog: pytest.LogCaptureFixture
-) -> None:
+def test_inputs_that_name_columns_are_refused(folder: Folder, job: framedb.RowJob, tmp_path: Path) -> None:
     folder.put({"a.csv": b"id,text\n1,a\n"})
     job.run(len)
-    job.table(inputs=["id"])
-    job.export(tmp_path / "out.csv", inputs="id")
-    assert caplog.text.count("choose some with columns=") == 2
+    with pytest.raises(framedb.InvalidArgumentError, match="choose some with columns="):
+        job.table(inputs=["id"])
+    with pytest.raises(framedb.InvalidArgumentError, match="choose some with columns="):
+        job.export(tmp_path / "out.csv", inputs="id")
 
 
 def test_inputs_call_no_failed_row_missing(

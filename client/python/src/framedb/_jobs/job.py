@@ -981,7 +981,7 @@ def _check_folder(folder: Any) -> None:
 
 def _wants_inputs(given: object) -> bool:
     if given and isinstance(given, Iterable):
-        _log.warning("inputs=%.100r counts as True, and gives all columns: choose some with columns=", given)
+        raise invalid("inputs", f"{given!r:.100} is not True or False: give True, and choose some with columns=")
     return bool(given)
 
 
