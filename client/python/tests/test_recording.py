@@ -229,3 +229,9 @@ def test_readers_fail_if_a_silent_instance_may_hold_more(recorder: Agent, record
                 recorded._client.current().open("GET", f"{route}?from=-10m", None, {}, 120)
     finally:
         recorder.run("storage", "remove", "silent")
+
+
+def test_job_leaves_out_no_part_that_is_not_in_a_bucket(recorded: framedb.FrameDB) -> None:
+    job = recorded.recording("gate").job("people", fps=1)
+    with pytest.raises(framedb.ConflictError, match=r"archive, which is not a bucket.*bucket="):
+        job._buckets({"buckets": ["corpus"], "others": ["archive"]}, follows=False)

@@ -301,19 +301,19 @@ class RecordingJob:
             message = f"{unreachable[0]} did not answer, and may hold a part of the recording of {self.cameras}"
             raise UnavailableError(message, remedy="try again later, or name the one bucket that you want with bucket=")
 
-        if places["buckets"]:
-            for name in places.get("others", ()):
-                _log.warning("job %s leaves out what is recorded in %s, which is not a bucket", self.name, name)
+        others = places.get("others")
+        if places["buckets"] and not others:
             for name in unreachable:
                 _log.warning("job %s: %s did not answer, and may hold more of the recording", self.name, name)
             return list(places["buckets"])
 
         flag = self._client.settings.addr_flag
-        if others := places.get("others"):
+        if others:
             message = f"the recording of {self.cameras} is in {others[0]}, which is not a bucket, as a job needs"
             remedy = (
                 f"copy it with `framedb object cp {others[0]}/{_FOLDER} BUCKET/{_FOLDER}{flag}`, "
-                f"or send it through a stage with `framedb recording replay SOURCE{flag}`"
+                f"or send it through a stage with `framedb recording replay SOURCE{flag}`. "
+                "With bucket=, the job takes only what that bucket has"
             )
             raise ConflictError(message, remedy=remedy)
         remedy = f"start one with `framedb recording start SOURCE --to BUCKET{flag}`"
