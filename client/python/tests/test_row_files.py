@@ -18,6 +18,7 @@ import pytest
 
 import framedb
 from framedb._encoding import lines
+from framedb._encoding.arrow_rows import refuse_periods
 from framedb._jobs.inputs.records import read_records
 from framedb._jobs.inputs.row_options import RowOptions
 from framedb._jobs.lines.hashtable import HashTable
@@ -232,3 +233,16 @@ def test_hash_table_agrees_with_a_dict() -> None:
         else:
             assert table.increment(key) == model.get(key, 0)
             model[key] = model.get(key, 0) + 1
+
+
+@pytest.mark.parametrize("write", [pd.DataFrame.to_parquet, pd.DataFrame.to_feather])
+def test_period_of_pandas_is_not_given_as_a_number(write: Any) -> None:
+    write(pd.DataFrame({"month": pd.period_range("2026-01", periods=2, freq="M")}), file := io.BytesIO())
+    with pytest.raises(framedb.InvalidArgumentError, match=r"'month'.*astype"):
+        read("a", file.getvalue())
+
+
+def test_period_is_refused_in_a_program_without_pandas() -> None:
+    month = pa.field("month", pa.int64(), metadata={"ARROW:extension:name": "pandas.period"})
+    with pytest.raises(framedb.InvalidArgumentError, match="Period"):
+        refuse_periods(pa.schema([month]))

@@ -33,10 +33,20 @@ def read_arrow(path: str, head: bytes) -> Iterator[Record]:
                 batches = pa.ipc.open_stream(file)
 
             for batch in batches:
+                refuse_periods(batch.schema)
                 batch.validate(full=True)  # Arrow trusts the offsets in a file
                 yield from _of_batch(batch)
     except (pa.ArrowException, OSError) as e:
         raise InvalidArgumentError(f"the Arrow file is damaged or cut off ({e})") from e
+
+
+def refuse_periods(schema: Any) -> None:
+    """Raise InvalidArgumentError for a column of pandas' `Period`, which Arrow gives as a count of periods."""
+    for field in schema:
+        stored = (field.metadata or {}).get(b"ARROW:extension:name", b"")  # unless pandas has registered its type
+        if stored == b"pandas.period" or getattr(field.type, "extension_name", "") == "pandas.period":
+            message = f"its column {field.name!r:.100} has pandas' type Period, whose values would be plain numbers"
+            raise InvalidArgumentError(message, remedy="write that column with astype(str) or dt.to_timestamp()")
 
 
 def _check_sizes(path: str, head: bytes) -> None:

@@ -12,7 +12,7 @@ from typing import IO, Any, cast
 
 from ..._encoding import forms
 from ..._encoding.answers import decode_answers
-from ..._encoding.arrow_rows import ARROW_FILE, ARROW_STREAM, read_arrow
+from ..._encoding.arrow_rows import ARROW_FILE, ARROW_STREAM, read_arrow, refuse_periods
 from ..._encoding.compressed import unpacked
 from ..._encoding.delimited import DelimitedReader
 from ..._encoding.dialect import Dialect
@@ -168,6 +168,7 @@ def _of_parquet(item: JobItem) -> Iterator[Record]:
 
     try:
         with parquet.ParquetFile(source, buffer_size=1 << 20, pre_buffer=False) as file:
+            refuse_periods(file.schema_arrow)
             for group in range(file.num_row_groups):
                 yield from _of_row_group(source, file, group)
     except (pa.ArrowException, OSError) as e:
