@@ -262,6 +262,18 @@ def test_recording_job_gives_each_frame_once_and_upright(db: framedb.FrameDB, fo
     assert (table["restarted"], set(table["origin"])) == ([True] + [False] * 119, {camera})
 
 
+@pytest.mark.parametrize("fps", [25, 5, 1])
+def test_recording_job_selects_among_the_first_frames_of_an_open_gop(
+    db: framedb.FrameDB, folder: Folder, tmp_path: Path, fps: int
+) -> None:
+    video = make(tmp_path / "v.mp4", OPEN_GOP + ":repeat-headers=1 -g 27", frames=120)
+    record(folder, folder.name, video, int(time.time()) - 600)
+
+    job = db.recording(folder.name).job(folder.name, fps=fps)
+    job.run(numbers)
+    assert job.table()["n"].to_pylist() == list(range(0, 120, 25 // fps))
+
+
 @pytest.mark.slow
 def test_recording_job_turns_an_older_segment_by_the_present_setting(
     db: framedb.FrameDB, folder: Folder, tmp_path: Path

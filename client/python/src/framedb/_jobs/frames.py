@@ -231,7 +231,8 @@ def _of_video_segment(
 
     with open_video(file, "mpegts") as container:
         packets = SegmentPackets(container, file, item.size, item.meta)
-        if not rate.fps and packets.is_open():
+        leading = packets.open_seconds()
+        if leading and (not rate.fps or rate.slot_of(leading) != rate.taken):  # one of those pictures may be wanted
             packets.lead = _last_group_before(item, segment, packets.first_stamp)
         yield from _of_packets(item, packets, rate, sides, losses, rotate)
 

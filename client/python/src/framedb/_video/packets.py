@@ -175,10 +175,11 @@ class SegmentPackets(Packets):
         self._length = round((parse_time(meta["end"]) - parse_time(meta["start"])) * _TICKS)
         self._half_step = max(self._length // int(meta["frames"]) // 2, 1)
 
-    def is_open(self) -> bool:
-        """Report whether its first pictures refer to the segment before."""
+    def open_seconds(self) -> float:
+        """Return how long its first pictures last that refer to the segment before. That is 0 for a closed GOP."""
         start = self.stream.start_time
-        return start is not None and 0 < ticks_after(start, self.first_stamp) <= self._length
+        ticks = 0 if start is None else ticks_after(start, self.first_stamp)
+        return ticks / _TICKS if 0 < ticks <= self._length else 0
 
     def __iter__(self) -> Iterator[Any]:
         yield from self.lead
