@@ -101,13 +101,19 @@ func frameList(a *command.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if more {
-				s.Note("the list is truncated: raise --limit")
+
+			const truncated = "the list is truncated: raise --limit"
+			err = s.Print(command.NotNil(frames), func() { frameTable(s, frames) })
+			if more && !s.Cmd.Flags().Changed("limit") {
+				return errors.Join(err, errors.New(truncated))
 			}
-			return s.Print(command.NotNil(frames), func() { frameTable(s, frames) })
+			if more {
+				s.Note(truncated)
+			}
+			return err
 		}),
 	}
-	cmd.Flags().IntVar(&limit, "limit", 1000, "maximum number of frames")
+	cmd.Flags().IntVar(&limit, "limit", 1000, "maximum number of frames; without this flag, a longer list is an error")
 	addTagFlag(a, cmd, &tag)
 	return cmd
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"image"
 	"image/png"
 	"net/http"
@@ -114,6 +115,22 @@ func TestListingPagesAndSorts(t *testing.T) {
 	}
 	if o := (clitest.Fixture{API: f}).Run(t, "frame", "ls", "cam-1", "--limit", "2"); !strings.Contains(o.Stderr, "the list is truncated") {
 		t.Errorf("a cut list does not say so: %s", o.Stderr)
+	}
+}
+
+func TestFrameListFailsAtItsDefaultLimit(t *testing.T) {
+	t.Parallel()
+	f := newFakeAPI(t)
+	f.On("GET /v1/frames/cam-1", func(w http.ResponseWriter, r *http.Request) {
+		var page wire.FramePage
+		for n := range 1001 {
+			page.Frames = append(page.Frames, wire.FrameInfo{Frame: fmt.Sprint("cam-1?0?0__", n)})
+		}
+		json.NewEncoder(w).Encode(page)
+	})
+
+	if o := (clitest.Fixture{API: f}).Run(t, "frame", "ls", "cam-1"); o.Code != 1 || !strings.Contains(o.Stderr, "the list is truncated") {
+		t.Errorf("got %d and %q, want a failure for a truncated list", o.Code, o.Stderr)
 	}
 }
 
