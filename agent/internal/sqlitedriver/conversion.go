@@ -77,7 +77,7 @@ func (f *folder) obstacleLocked() *obstacle {
 		return &obstacle{"it has no MariaDB", "Install MariaDB there. The bucket then converts itself.", "apt-get install mariadb-server-core"}
 	}
 
-	// InnoDB leaves its pages half empty when rows arrive out of the order of their keys.
+	// InnoDB may leave its pages half empty.
 	needed := int64(emptyServer)
 	if info, err := os.Stat(f.file()); err == nil {
 		needed += 2 * info.Size()
@@ -105,7 +105,7 @@ func (f *folder) startConversion(spec wire.StorageSpec, password deploy.StorageP
 		defer cancel()
 
 		log.Info("converting a database from SQLite to MariaDB")
-		c.err = f.convert(ctx, spec, password, c.rows.Store)
+		c.err = f.convert(ctx, spec, password, func(rows int64) { c.rows.Add(rows) })
 		c.ended = time.Now()
 
 		if c.err == nil {

@@ -6,54 +6,71 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/zeebo/xxh3"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/framedb/framedb/client/wire"
 )
 
 // One transaction of a conversion inserts at most this many rows, and ends with the row that reaches this size.
 const (
-	convertedRows  = 1000
+	convertedRows  = 10_000
 	convertedBytes = 4 << 20
 )
 
+// convertedTables is how many tables are copied at a time. SQLite then reads one while the server writes another.
+const convertedTables = 3
+
 // Convert copies the tables of a bucket to an empty database of a server, and compares each with its
-// copy. The stamp comes last. Nobody else may use either database meanwhile. progress gets the number
-// of rows so far. After a failure, the server's database must be discarded.
+// copy. The stamp comes last. Nobody else may use either database meanwhile. progress is called with the number
+// of further rows, from several goroutines. After a failure, the server's database must be discarded.
 //
 // Errors: those of OpenServer, ErrCorrupt.
 func Convert(ctx context.Context, from *Embedded, to Server, progress func(rows int64)) error {
-	source, err := from.Server().bare(Config{PoolSize: 1})
+	source, err := from.Server().bare(Config{PoolSize: convertedTables})
 	if err != nil {
 		return err
 	}
 	defer source.Close()
 
-	target, err := to.bare(Config{PoolSize: 1})
+	target, err := to.bare(Config{PoolSize: convertedTables})
 	if err != nil {
 		return err
 	}
 	defer target.Close()
 
 	c := conversion{source: source, target: target, progress: progress}
-	for _, create := range allTables() {
-		if err := c.convertTable(ctx, create); err != nil {
-			_, err = classify(err)
-			return fmt.Errorf("copy the table %s: %w", tableOf(create), err)
-		}
+	all := allTables()
+	others, stamp := all[:len(all)-1], all[len(all)-1]
+
+	copies, untilFailure := errgroup.WithContext(ctx)
+	copies.SetLimit(convertedTables)
+	for _, create := range others {
+		copies.Go(func() error { return c.convertTable(untilFailure, create) })
 	}
-	return nil
+	if err := copies.Wait(); err != nil {
+		return err
+	}
+	return c.convertTable(ctx, stamp)
 }
 
 type conversion struct {
 	source, target *Backend
 	progress       func(rows int64)
-	rows           int64
 }
 
 func (c *conversion) convertTable(ctx context.Context, create string) error {
+	if err := c.copyTable(ctx, create); err != nil {
+		_, err = classify(err)
+		return fmt.Errorf("copy the table %s: %w", tableOf(create), err)
+	}
+	return nil
+}
+
+func (c *conversion) copyTable(ctx context.Context, create string) error {
 	table := tableOf(create)
 	if _, err := c.source.db.ExecContext(ctx, "SELECT 1 FROM "+table+" LIMIT 0"); noSuchTable(err) {
 		return nil
@@ -67,10 +84,10 @@ func (c *conversion) convertTable(ctx context.Context, create string) error {
 		}
 	}
 
+	// The first column begins each primary key. In any other order, InnoDB would read and write a page for each row.
 	batch := rowBatch{to: c.target, table: table}
-	original, err := digestOf(ctx, c.source.db, table, func(row []any) error {
-		c.rows++
-		c.progress(c.rows)
+	original, err := digestOf(ctx, c.source.db, table+" ORDER BY 1", func(row []any) error {
+		c.progress(1)
 		return batch.add(ctx, row)
 	})
 	if err == nil {
@@ -93,8 +110,8 @@ type digest struct {
 	sum  uint64
 }
 
-// digestOf reads a table, and calls visit with each row. The row is valid only during that call, but
-// its values stay.
+// digestOf reads a table, which an ORDER BY may follow, and calls visit with each row. The row is valid only
+// during that call, but its values stay.
 func digestOf(ctx context.Context, db *sql.DB, table string, visit func(row []any) error) (d digest, err error) {
 	rows, err := db.QueryContext(ctx, "SELECT * FROM "+table)
 	if err != nil {
@@ -179,9 +196,21 @@ func (b *rowBatch) flush(ctx context.Context) error {
 	}
 	defer tx.Rollback()
 
-	if err := b.to.insertMany(ctx, tx, statement, columns, b.values); err != nil {
+	// insertMany would prepare its statement again for each hundred rows.
+	whole := b.rows / maxInserted * maxInserted * columns
+	insert, err := tx.PrepareContext(ctx, statement(maxInserted))
+	if err != nil {
 		return err
 	}
+	for args := range slices.Chunk(b.values[:whole], columns*maxInserted) {
+		if _, err := insert.ExecContext(ctx, args...); err != nil {
+			return err
+		}
+	}
+	if err := b.to.insertMany(ctx, tx, statement, columns, b.values[whole:]); err != nil {
+		return err
+	}
+
 	b.values, b.rows, b.bytes = nil, 0, 0
 	return tx.Commit()
 }
