@@ -21,7 +21,7 @@ func (c *Client) localAgent(ctx context.Context) (localconn.Agent, localconn.Gua
 		return localconn.Agent{}, nil
 	}
 
-	guard := func(ctx context.Context) (context.Context, func()) { // only for a put that has been sent
+	guard := func(ctx context.Context) (context.Context, func()) { // only for a change that has been sent
 		return c.agents.guardTransfer(ctx, agent, guardInterval, nil, func() bool { return false })
 	}
 	return localconn.Agent{Socket: agent.socket, Deployment: agent.deployment, MinIndex: c.written.index.Load()}, guard

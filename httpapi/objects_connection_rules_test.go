@@ -6,14 +6,18 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -24,13 +28,16 @@ import (
 	"github.com/framedb/framedb/internal/peers/token"
 	"github.com/framedb/framedb/internal/storage/localconn"
 	"github.com/framedb/framedb/internal/testkit/apitest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
 // countedPuts is the backend of all instances, which are full. Its puts read their object, and return failure.
+// Its deletes do likewise.
 type countedPuts struct {
 	objects.Backend
 	puts    atomic.Int32
+	deletes atomic.Int32
 	failure error
 	answers chan struct{} // lets a get fail
 }
@@ -47,12 +54,17 @@ func (b *countedPuts) Put(_ context.Context, key objects.Key, src *objects.Sourc
 	return objects.Info{Key: key}, errors.Join(err, b.failure)
 }
 
+func (b *countedPuts) Delete(context.Context, objects.Key, objects.Condition) error {
+	b.deletes.Add(1)
+	return b.failure
+}
+
 func (b *countedPuts) Open(context.Context, objects.Key) (objects.Object, error) {
 	<-b.answers
 	return nil, wire.Errorf(wire.CodeNotFound, "no such object")
 }
 
-func TestLocalConnectionRepeatsOnlyAPutThatChangedNothing(t *testing.T) {
+func TestLocalConnectionRepeatsOnlyACallThatChangedNothing(t *testing.T) {
 	t.Parallel()
 	for code, want := range map[wire.Code]int32{wire.CodeOutcomeUnknown: 1, wire.CodeTimeout: 1, wire.CodeUnavailable: 2} {
 		backend := &countedPuts{failure: wire.Errorf(code, "the put has failed")}
@@ -63,7 +75,72 @@ func TestLocalConnectionRepeatsOnlyAPutThatChangedNothing(t *testing.T) {
 		if got := backend.puts.Load(); got != want || wire.CodeOf(err) != code {
 			t.Errorf("got %d attempts and %v, want %d and %s", got, err, want, code)
 		}
+
+		err = store.Delete(t.Context(), "a", objects.Condition{})
+		if got := backend.deletes.Load(); got != want || wire.CodeOf(err) != code {
+			t.Errorf("got %d deletes and %v, want %d and %s", got, err, want, code)
+		}
 	}
+}
+
+func TestLocalConnectionAuditsDeletesAsHTTPDoes(t *testing.T) {
+	t.Parallel()
+	tokens, log := newNarrowTokens(t), filepath.Join(t.TempDir(), "audit")
+	a, _ := withRedis(t, 1, tokens.configure, func(cfg *httpapiConfig) { cfg.AuditFile = log })
+	tokens.grant("writer", "instances=real sources=cam")
+	secret := openNarrowToken(t)
+
+	const key = "a b/é+%"
+	for way, wantRequests := range map[apitest.Way]int64{apitest.OverHTTP: 4, apitest.OverConnection: 1} {
+		putObject(t, a.cfg.Objects.Store("real"), key, "1")
+		transport := way.To(t, a.socket(), secret)
+		store := objects.New(transport.Backend("real"))
+
+		store.Delete(t.Context(), key, objects.Condition{IfMatch: []objects.Sum{objects.SumOf([]byte("other"))}})
+		store.Delete(t.Context(), key, objects.Condition{})
+		store.Delete(t.Context(), key, objects.Condition{})
+		store.Delete(t.Context(), foreignSegment, objects.Condition{})
+		if got := transport.Requests.Load(); got != wantRequests {
+			t.Errorf("%s: got %d requests over HTTP, want %d", way, got, wantRequests)
+		}
+	}
+
+	// Over HTTP, the line may follow the answer.
+	polltest.Eventually(t, func() error {
+		counts := countAuditEntries(t, log)
+		if got := slices.Collect(maps.Values(counts)); !slices.Equal(got, []int{2, 2, 2, 2}) {
+			return fmt.Errorf("got the audit lines %v, want the same four for each way", counts)
+		}
+		return nil
+	})
+}
+
+// countAuditEntries returns how often each line occurs, apart from its time.
+func countAuditEntries(t *testing.T, file string) map[string]int {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	counts := map[string]int{}
+	for line := range strings.Lines(string(text)) {
+		var entry map[string]any
+		_ = json.Unmarshal([]byte(line), &entry) // an unfinished line counts as another one
+		delete(entry, "time")
+		counts[fmt.Sprint(entry)]++
+	}
+	return counts
+}
+
+func openNarrowToken(t *testing.T) *token.File {
+	file := filepath.Join(t.TempDir(), "token")
+	rewrite(t, file, narrowToken)
+
+	secret, err := token.Open(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return secret
 }
 
 func TestLocalConnectionKeepsANarrowTokenFromOtherSources(t *testing.T) {
@@ -74,12 +151,7 @@ func TestLocalConnectionKeepsANarrowTokenFromOtherSources(t *testing.T) {
 	a.store.must(t, state.PutIngestion{Source: "gate", Spec: wire.IngestionSpec{Record: &wire.IngestRecord{Instance: "archive"}}})
 	tokens.grant("writer", "sources=cam instances=archive")
 
-	file := filepath.Join(t.TempDir(), "token")
-	rewrite(t, file, narrowToken)
-	secret, err := token.Open(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	secret := openNarrowToken(t)
 	store := objects.New(apitest.OverConnection.To(t, a.socket(), secret).Backend("archive"))
 
 	wantRefusal := func(key objects.Key, want error) {
@@ -96,11 +168,25 @@ func TestLocalConnectionKeepsANarrowTokenFromOtherSources(t *testing.T) {
 	tokens.grant("writer", "sources=cam instances=results")
 	store = objects.New(apitest.OverConnection.To(t, a.socket(), secret).Backend("results"))
 	wantRefusal("recordings/detector.vault/more.jsonl", wire.ErrForbidden)
+
+	err := store.Delete(t.Context(), "recordings/detector.vault/more.jsonl", objects.Condition{})
+	if !errors.Is(err, wire.ErrForbidden) {
+		t.Errorf("got %v for a delete, want forbidden", err)
+	}
 }
 
 // A cluster's put is read whole before the store sees it.
 func TestLocalConnectionGivesAClusterNoAbandonedPut(t *testing.T) {
 	t.Parallel()
+	testAbandonedChange(t, localconn.Message{Kind: localconn.Put, Key: "a", Size: 1}, []byte("b"))
+}
+
+func TestLocalConnectionAppliesNoAbandonedDelete(t *testing.T) {
+	t.Parallel()
+	testAbandonedChange(t, localconn.Message{Kind: localconn.Delete, Key: "a"}, nil)
+}
+
+func testAbandonedChange(t *testing.T, change localconn.Message, data []byte) {
 	backend := &countedPuts{answers: make(chan struct{})}
 	a := newAPI(t, backend.configure).populate()
 
@@ -115,10 +201,10 @@ func TestLocalConnectionGivesAClusterNoAbandonedPut(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// The get keeps the agent from the put until the client has hung up.
+	// The get keeps the agent from the change until the client has hung up.
 	conn := localconn.Accept(socket)
 	conn.Send(localconn.Message{Kind: localconn.Get, Key: "a"}, nil)
-	conn.Send(localconn.Message{Kind: localconn.Put, Key: "a", Size: 1}, []byte("b"))
+	conn.Send(change, data)
 	if err := errors.Join(conn.Flush(), socket.CloseWrite()); err != nil {
 		t.Fatal(err)
 	}
@@ -129,8 +215,8 @@ func TestLocalConnectionGivesAClusterNoAbandonedPut(t *testing.T) {
 			t.Errorf("got the kind %d and %v, want %d", reply.Kind, err, want)
 		}
 	}
-	if got := backend.puts.Load(); got != 0 {
-		t.Errorf("got %d puts in the store, want none", got)
+	if got := backend.puts.Load() + backend.deletes.Load(); got != 0 {
+		t.Errorf("got %d changes in the store, want none", got)
 	}
 }
 
@@ -138,6 +224,10 @@ func testConnectionLeavesReplicasToHTTP(s *localSite) {
 	_, err := s.store.Put(s.Context(), "a", bytes.NewReader([]byte("b")), objects.PutOptions{Replicas: 1})
 	if !errors.Is(err, wire.ErrInvalidArgument) {
 		s.Errorf("got %v, want invalid_argument, because a bucket has no replicas", err)
+	}
+
+	if err := s.store.DeleteWith(s.Context(), "a", objects.DeleteOptions{Replicas: 1}); !errors.Is(err, wire.ErrInvalidArgument) {
+		s.Errorf("got %v for a delete, want invalid_argument", err)
 	}
 }
 

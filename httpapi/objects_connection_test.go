@@ -156,6 +156,9 @@ func testConnectionServesAllSizes(s *localSite) {
 		if info.User["place"] != "Köln" || info.Expires.IsZero() {
 			s.Errorf("got %+v, want the metadata and the TTL", info)
 		}
+		if got, err := s.store.Stat(s.Context(), key); err != nil || !reflect.DeepEqual(got, want) {
+			s.Errorf("got the stat %+v and %v, want %+v", got, err, want)
+		}
 		keys = append(keys, key)
 	}
 
@@ -389,6 +392,10 @@ func testConnectionIsCounted(t *testing.T, database *mysqltest.Server) {
 		}
 		s.store.ReadAll(t.Context(), "missing", 1)
 		s.store.GetMany(t.Context(), []objects.Key{"a", "missing"}, blockFile)
+		for range 2 {
+			s.store.Stat(t.Context(), "a")
+			s.store.Delete(t.Context(), "a", objects.Condition{})
+		}
 
 		// The connection leaves the second put to HTTP.
 		for _, size := range []int{10, blockFile} {
@@ -422,12 +429,7 @@ func testConnectionFollowsItsToken(t *testing.T, database *mysqltest.Server) {
 	s.put("a", wholeFile)
 	s.put(frame, 10)
 
-	file := filepath.Join(t.TempDir(), "token")
-	rewrite(t, file, narrowToken)
-	secret, err := token.Open(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	secret := openNarrowToken(t)
 
 	get := func(key objects.Key) error {
 		_, _, err := s.store.ReadAll(t.Context(), key, wholeFile)
@@ -444,11 +446,19 @@ func testConnectionFollowsItsToken(t *testing.T, database *mysqltest.Server) {
 		_, err := s.store.Put(t.Context(), key, bytes.NewReader([]byte("b")), objects.PutOptions{})
 		return err
 	}
+	stat := func(key objects.Key) error {
+		_, err := s.store.Stat(t.Context(), key)
+		return err
+	}
+	remove := func(key objects.Key) error { return s.store.Delete(t.Context(), key, objects.Condition{}) }
 	check := func(step string, key objects.Key, wantGet, wantPut wire.Code) {
 		t.Helper()
-		got := []wire.Code{wire.CodeOf(get(key)), wire.CodeOf(getMany(key)), wire.CodeOf(put(key))}
-		if want := []wire.Code{wantGet, wantGet, wantPut}; !reflect.DeepEqual(got, want) {
-			t.Errorf("%s: got %q for a get, a batch and a put of %s, want %q", step, got, key, want)
+		var got []wire.Code
+		for _, call := range []func(objects.Key) error{get, getMany, stat, remove, put} {
+			got = append(got, wire.CodeOf(call(key)))
+		}
+		if want := []wire.Code{wantGet, wantGet, wantGet, wantPut, wantPut}; !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: got %q for a get, a batch, a stat, a delete and a put of %s, want %q", step, got, key, want)
 		}
 	}
 

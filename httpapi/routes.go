@@ -92,6 +92,8 @@ func (s *Server) v1Routes() []web.Route {
 		Get:     web.Reader.Get("/v1/framedbs/:framedb_id/objects/*key", s.objects.GetObject).Narrow(web.InstanceInPath).Counted(traffic.Get),
 		GetMany: web.Reader.Post("/v1/framedbs/:framedb_id/get-many", web.Strict(s.objects.GetMany, "keys")).Narrow(web.InstanceInPath).Counted(traffic.GetMany),
 		Put:     web.Writer.Put("/v1/framedbs/:framedb_id/objects/*key", s.objects.PutObject).Narrow(web.InstanceInPath).Counted(traffic.Put),
+		Stat:    web.Reader.Head("/v1/framedbs/:framedb_id/objects/*key", s.objects.HeadObject).Narrow(web.InstanceInPath).Counted(traffic.Head),
+		Delete:  web.Writer.Delete("/v1/framedbs/:framedb_id/objects/*key", s.objects.DeleteObject).Narrow(web.InstanceInPath).Counted(traffic.Delete),
 	}
 
 	return []web.Route{
@@ -203,9 +205,9 @@ func (s *Server) v1Routes() []web.Route {
 		web.Reader.Get("/v1/framedbs/:framedb_id/thumbnail", s.objects.Thumbnail).Narrow(web.InstanceInPath),
 		web.Reader.Get("/v1/framedbs/:framedb_id/outcomes", s.jobs.ObjectOutcomes).Narrow(web.InstanceInPath),
 		calls.Get,
-		web.Reader.Head("/v1/framedbs/:framedb_id/objects/*key", s.objects.HeadObject).Narrow(web.InstanceInPath).Counted(traffic.Head),
+		calls.Stat,
 		calls.Put,
-		web.Writer.Delete("/v1/framedbs/:framedb_id/objects/*key", s.objects.DeleteObject).Narrow(web.InstanceInPath).Counted(traffic.Delete),
+		calls.Delete,
 
 		web.Reader.Get("/v1/jobs", s.jobs.ListJobs).Narrow(web.AnyScope),
 		web.Reader.Get("/v1/jobs/:bucket/:name", s.jobs.GetJob).Narrow(s.jobs.BucketInPath),

@@ -60,6 +60,30 @@ def test_calls_take_the_connection(
     assert len(idle(db.objects(instance))) == (way == "connection")
 
 
+def test_stat_exists_and_delete_take_the_connection(
+    db: framedb.FrameDB, instance: str, prefix: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    store, key = db.objects(instance), prefix + "é +%"
+    stored = store.put(key, b"1", content_type="text/x; a=é", ttl=600, meta={"By": "Zoë"})
+    with monkeypatch.context() as patch:
+        patch.setattr(connection, "stat", lambda *_: None)
+        from_headers = store.stat(key)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(store._client, "_refresh_at", float("inf"))
+        patch.setattr(http.Agent, "open", None)
+        assert (store.stat(key), store.exists(key)) == (from_headers, True)
+        with pytest.raises(framedb.ConflictError):
+            store.delete(key, if_match="0" * 32)
+        store.delete(key, if_match=stored.checksum)
+
+        assert not store.exists(key)
+        for call in (store.stat, store.delete):
+            with pytest.raises(framedb.NotFoundError) as e:
+                call(key)
+            assert e.value.field == "key"
+
+
 def test_put_sends_its_options(db: framedb.FrameDB, instance: str, prefix: str, over_http: list[str]) -> None:
     store, key = db.objects(instance), prefix + "a"
 
@@ -128,7 +152,8 @@ def test_put_reports_a_file_that_shrinks(bucket: framedb.Objects, prefix: str, t
 @pytest.mark.usefixtures("way")
 @pytest.mark.parametrize("key", ["", "a/../b", ".", "\udc80", "n" * 256, "n" * 70_000, b"a", None], ids=range(8))
 def test_calls_refuse_a_bad_key(bucket: framedb.Objects, key: Any) -> None:
-    for call in (bucket.get, bucket.view, lambda k: bucket.get_into(k, bytearray(1)), lambda k: bucket.put(k, b"1")):
+    calls = [bucket.get, bucket.view, bucket.stat, bucket.exists, bucket.delete]
+    for call in (*calls, lambda k: bucket.get_into(k, bytearray(1)), lambda k: bucket.put(k, b"1")):
         with pytest.raises(framedb.Error) as e:
             call(key)
         assert e.value.field == "key" or len(key) == 70_000  # HTTP's own limit comes first

@@ -20,7 +20,7 @@ from agents import descriptors
 import framedb
 from framedb._storage import connection
 from framedb._transport.http import Agent
-from framedb._transport.localconn import BYTES, FAILED, FILE, HEAD, STORED, USE_HTTP, Connection
+from framedb._transport.localconn import BYTES, DELETED, FAILED, FILE, HEAD, STORED, USE_HTTP, Connection
 
 Serve = Callable[[socket.socket], object]
 
@@ -152,7 +152,8 @@ def test_damaged_reply_raises_only_connection_errors_and_leaks_nothing() -> None
         reply(BYTES, 5) + b"wro",
         reply(FILE, 4),
         reply(STORED),
-        reply(9),
+        reply(99),
+        reply(DELETED),
         reply(FAILED, extra=[]),
         HEAD.pack(BYTES, 0, 1, 0, 4) + b"kwron",
     ],
@@ -240,6 +241,46 @@ def test_put_that_may_be_stored_is_repeated_only_without_a_condition(
     with fake(store, answer(message)):
         store.put(prefix + "a", b"2")
     assert store.get(prefix + "a") == b"2"
+
+
+@pytest.mark.parametrize("message", [b"", reply(BYTES), reply(FAILED, extra={"code": "outcome_unknown"})])
+def test_delete_that_may_be_applied_is_not_repeated(store: framedb.Objects, prefix: str, message: bytes) -> None:
+    store.put(prefix + "a", b"1")
+    with fake(store, answer(message)), pytest.raises(framedb.OutcomeUnknownError):
+        store.delete(prefix + "a")
+    assert store.exists(prefix + "a")
+
+
+@pytest.mark.parametrize("serve", [answer(reply(USE_HTTP)), lambda peer: peer.recv(1)], ids=["use HTTP", "reset"])
+def test_stat_and_untried_delete_are_repeated_over_http(store: framedb.Objects, prefix: str, serve: Serve) -> None:
+    store.put(prefix + "a", b"1")
+    with fake(store, serve):
+        assert store.stat(prefix + "a").size == 1
+    with fake(store, serve):
+        store.delete(prefix + "a")
+    assert not store.exists(prefix + "a")
+
+
+@pytest.mark.parametrize("is_read", [False, True])
+def test_delete_over_http_leaves_a_kept_connection_only_before_it_is_sent(
+    store: framedb.Objects, prefix: str, is_read: bool
+) -> None:
+    store.put(prefix + "a", b"1")
+    agent = store._client.current()
+    agent.request("GET", "/readyz")
+    kept = agent._idle[-1]
+    kept.sock.close()
+    kept.sock, peer = socket.socketpair()
+
+    thread = threading.Thread(target=lambda: (is_read and peer.recv(1 << 16), peer.close()))
+    thread.start()
+    if not is_read:
+        thread.join()
+
+    with pytest.raises(framedb.OutcomeUnknownError) if is_read else contextlib.nullcontext():
+        store.delete(prefix + "a", replicas=0)
+    thread.join()
+    assert store.exists(prefix + "a") == is_read
 
 
 def test_put_raises_a_final_error(store: framedb.Objects, prefix: str) -> None:

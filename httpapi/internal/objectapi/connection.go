@@ -26,7 +26,7 @@ const connectionIdleTimeout = 2 * time.Minute
 var errEnded = errors.New("the local connection has ended")
 
 // CallRoutes are the routes for which the calls of a local connection stand.
-type CallRoutes struct{ Get, GetMany, Put web.Route }
+type CallRoutes struct{ Get, GetMany, Put, Stat, Delete web.Route }
 
 // connection is the agent's end of a local connection. One goroutine serves it.
 type connection struct {
@@ -40,7 +40,7 @@ type connection struct {
 	revoked   context.Context
 	recipient *buckets.Recipient
 	// These are nil if the token may not make such calls.
-	gets, batches, puts *web.Calls
+	gets, batches, puts, stats, deletes *web.Calls
 
 	hasPassedFile bool // during the last call
 }
@@ -62,6 +62,8 @@ func (s *Service) Connect(routes CallRoutes) web.Handler {
 			gets:    s.cfg.Web.CallsOf(c, routes.Get),
 			batches: s.cfg.Web.CallsOf(c, routes.GetMany),
 			puts:    s.cfg.Web.CallsOf(c, routes.Put),
+			stats:   s.cfg.Web.CallsOf(c, routes.Stat),
+			deletes: s.cfg.Web.CallsOf(c, routes.Delete),
 		}
 
 		conn, socket, err := web.UpgradeSocket(c, localconn.Protocol)
@@ -123,6 +125,10 @@ func (l *connection) answer(ctx context.Context, request localconn.Message) erro
 		return l.getMany(ctx, request)
 	case localconn.Put:
 		return l.put(ctx, request)
+	case localconn.Stat:
+		return l.stat(ctx, request)
+	case localconn.Delete:
+		return l.delete(ctx, request)
 	}
 	return localconn.ErrMalformed
 }
@@ -160,6 +166,11 @@ func (l *connection) fail(call *web.Call, outcome traffic.Outcome, err error) er
 	failure := call.ToWire(objectError(err))
 	call.Count(outcome, failure.Code.HTTPStatus())
 	return l.sendJSON(localconn.Failed, failure)
+}
+
+// isMissingKey tells a missing object from a missing instance, which HTTP may find after a wait or at another agent.
+func isMissingKey(err error) bool {
+	return errors.Is(err, wire.ErrNotFound) && wire.AsError(err).Field == ""
 }
 
 func (l *connection) sendJSON(kind localconn.Kind, value any) error {

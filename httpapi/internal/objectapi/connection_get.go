@@ -65,7 +65,7 @@ func (l *connection) get(ctx context.Context, request localconn.Message) error {
 	}
 
 	switch {
-	case errors.Is(err, wire.ErrNotFound) && wire.AsError(err).Field == "":
+	case isMissingKey(err):
 		return l.fail(g.call, traffic.Failed(ctx), err)
 	case err != nil:
 		return l.useHTTP()

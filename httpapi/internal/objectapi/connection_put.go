@@ -21,8 +21,8 @@ import (
 // maxPutInPlace is the largest object that is read whole before its put into a cluster. Redis then gets one command.
 const maxPutInPlace = 8 << 20
 
-// errNotTried is the result of a put that has not reached the store.
-var errNotTried = wire.Errorf(wire.CodeUnavailable, "the put was not tried")
+// errNotTried is the result of a put or a delete that has not reached the store.
+var errNotTried = wire.Errorf(wire.CodeUnavailable, "the change was not tried")
 
 func (l *connection) put(ctx context.Context, request localconn.Message) error {
 	if l.puts == nil {
@@ -53,7 +53,7 @@ func (l *connection) put(ctx context.Context, request localconn.Message) error {
 	return errors.Join(l.sendJSON(localconn.Stored, info), ctx.Err())
 }
 
-// mayBeRepeated reports whether a put has changed nothing, and may succeed later or at another agent.
+// mayBeRepeated reports whether a put or a delete has changed nothing, and may succeed later or at another agent.
 func mayBeRepeated(err error) bool {
 	if replicawait.IsUnconfirmed(err) {
 		return false
@@ -102,14 +102,14 @@ func (l *connection) storeBody(ctx context.Context, request localconn.Message, b
 	return l.store.Put(ctx, key, bytes.NewReader(buffer.Bytes[:size]), opts)
 }
 
-// requestOf returns a put as a request without its body, so that its headers mean the same on both ways.
-func requestOf(ctx context.Context, put localconn.Message) (*http.Request, error) {
-	lines := append(put.Extra, "\r\n"...)
+// requestOf returns a put or a delete as a request without its body, so that its headers mean the same on both ways.
+func requestOf(ctx context.Context, m localconn.Message) (*http.Request, error) {
+	lines := append(m.Extra, "\r\n"...)
 	header, err := textproto.NewReader(bufio.NewReaderSize(bytes.NewReader(lines), len(lines))).ReadMIMEHeader()
 	if err != nil {
 		return nil, err
 	}
-	return (&http.Request{Header: http.Header(header), ContentLength: put.Size}).WithContext(ctx), nil
+	return (&http.Request{Header: http.Header(header), ContentLength: m.Size}).WithContext(ctx), nil
 }
 
 // putBody reads the object of a put. After its last byte, a closed connection cancels the put.

@@ -156,6 +156,15 @@ func conditionOf(r *http.Request) (cond objects.Condition, err error) {
 	return cond, nil
 }
 
+// deleteConditionOf reads the preconditions of a delete.
+func deleteConditionOf(r *http.Request) (objects.Condition, error) {
+	cond, err := conditionOf(r)
+	if err == nil && cond.IfAbsent {
+		err = badHeader("If-None-Match", "cannot be used with DELETE: leave it out")
+	}
+	return cond, err
+}
+
 // getRequest holds the options of a GET or HEAD.
 type getRequest struct {
 	objects.GetOptions

@@ -153,10 +153,7 @@ func (s *Service) DeleteObject(c *gin.Context) (web.Reply, error) {
 	if err != nil {
 		return web.Reply{}, err
 	}
-	cond, err := conditionOf(c.Request)
-	if err == nil && cond.IfAbsent {
-		err = badHeader("If-None-Match", "cannot be used with DELETE: leave it out")
-	}
+	cond, err := deleteConditionOf(c.Request)
 	if err != nil {
 		return web.Reply{}, err
 	}

@@ -30,20 +30,17 @@ type auditEntry struct {
 // Audited logs the requests of admin routes and all deletions. The refused requests of
 // callers without a valid token are left out, so that strangers cannot fill the disk.
 func (s *Server) Audited(r Route, next gin.HandlerFunc) gin.HandlerFunc {
-	if s.cfg.AuditFile == "" || (r.Role != Admin && r.Method != http.MethodDelete && !r.deletesMany) {
+	if !s.audits(r) {
 		return next
 	}
 	return func(c *gin.Context) {
-		e := auditEntry{Time: time.Now().UTC(), Method: r.Method, Path: c.Request.URL.Path, From: c.Request.RemoteAddr}
 		caller, err := s.cfg.Tokens.CallerOf(c.Request)
 		if err != nil || (caller.IsAnonymous && caller.Role < r.Role) {
 			next(c)
 			return
 		}
-		e.Token = caller.Name
-		if p, local := c.Request.Context().Value(peerKey{}).(peer); local {
-			e.UID, e.From = &p.uid, ""
-		}
+
+		e := newAuditEntry(r, c.Request, caller)
 		var body bytes.Buffer // the handlers read at most wire.MaxBody
 		request := *c.Request
 		request.Body = io.NopCloser(io.TeeReader(request.Body, &body))
@@ -57,6 +54,19 @@ func (s *Server) Audited(r Route, next gin.HandlerFunc) gin.HandlerFunc {
 		e.Request, e.Status = auditedFields(body.Bytes()), c.Writer.Status()
 		s.writeAudit(e)
 	}
+}
+
+func (s *Server) audits(r Route) bool {
+	return s.cfg.AuditFile != "" && (r.Role == Admin || r.Method == http.MethodDelete || r.deletesMany)
+}
+
+// newAuditEntry returns the line for a request that begins.
+func newAuditEntry(r Route, req *http.Request, caller Caller) auditEntry {
+	e := auditEntry{Time: time.Now().UTC(), Token: caller.Name, From: req.RemoteAddr, Method: r.Method, Path: req.URL.Path}
+	if p, local := req.Context().Value(peerKey{}).(peer); local {
+		e.UID, e.From = &p.uid, ""
+	}
+	return e
 }
 
 // Deletion is what a request for one object would have had in the audit log.

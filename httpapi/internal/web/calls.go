@@ -35,13 +35,14 @@ func UpgradeSocket(c *gin.Context, protocol string) (conn net.Conn, socket *net.
 }
 
 // Calls are the calls on an upgraded connection that stand for the requests of one route. They have its
-// rights, metrics and access log. A route with audit lines cannot have calls.
+// rights, metrics, access log and audit lines.
 type Calls struct {
 	server  *Server
 	route   Route
 	metrics routeMetrics
 	id      wire.FrameDBID
 	token   slog.Attr
+	upgrade auditEntry // says who calls
 }
 
 // CallsOf returns nil if the token of c may not use the route. The calls end with Revoked(c).
@@ -52,7 +53,7 @@ func (s *Server) CallsOf(c *gin.Context, r Route) *Calls {
 
 	return &Calls{
 		server: s, route: r, metrics: s.metrics.forRoute(r.Method, r.Path),
-		id: wire.FrameDBID(c.Param("framedb_id")), token: tokenAttr(c),
+		id: wire.FrameDBID(c.Param("framedb_id")), token: tokenAttr(c), upgrade: newAuditEntry(r, c.Request, CallerOf(c)),
 	}
 }
 
@@ -75,6 +76,17 @@ func (k *Calls) Begin() *Call {
 // Count makes End count the call as a request. A call that its client repeats over HTTP is counted only there.
 func (call *Call) Count(outcome traffic.Outcome, status int) {
 	call.outcome, call.status = outcome, status
+}
+
+// Audit writes the line of a counted call, if its route has such lines. path is that of the request for which it stands.
+func (call *Call) Audit(path string) {
+	if !call.server.audits(call.route) || call.status == 0 {
+		return
+	}
+
+	e := call.upgrade
+	e.Time, e.Path, e.Status = call.start.UTC(), path, call.status
+	call.server.writeAudit(e)
 }
 
 // ToWire is that of Server.

@@ -20,7 +20,7 @@ type Call struct {
 	idleSince time.Time
 }
 
-// watch lets ctx end the call. It closes both directions and keeps the descriptor, which Put still needs.
+// watch lets ctx end the call. It closes both directions and keeps the descriptor, which Change still needs.
 func (c *Call) watch(ctx context.Context) {
 	c.ctx, c.unwatch = ctx, context.AfterFunc(ctx, c.hangUp)
 }
@@ -52,16 +52,16 @@ func (c *Call) Request(m Message, data []byte) error {
 // Renew gives the agent its time again, for a further reply or further bytes.
 func (c *Call) Renew() { c.SetReadDeadline(time.Now().Add(c.pool.Patience)) }
 
-// ErrNotStored is returned when a put has failed, and is certain never to take effect.
-var ErrNotStored = errors.New("the agent has not taken the put")
+// ErrNotApplied is returned when a put or a delete has failed, and is certain never to take effect.
+var ErrNotApplied = errors.New("the agent has not taken the change")
 
-// Put sends a put, and waits for its reply without a limit of its own. It ends the call.
+// Change sends a put or a delete, and waits for its reply without a limit of its own. It ends the call.
 //
-// Errors: ErrNotStored. After any other error, the object may have been stored.
-func (c *Call) Put(m Message, data []byte) (Message, error) {
+// Errors: ErrNotApplied. After any other error, the change may have been applied.
+func (c *Call) Change(m Message, data []byte) (Message, error) {
 	if err := c.Request(m, data); err != nil {
 		c.Fail(err)
-		return Message{}, ErrNotStored
+		return Message{}, ErrNotApplied
 	}
 
 	reply, err := c.receiveGuarded()
@@ -69,14 +69,14 @@ func (c *Call) Put(m Message, data []byte) (Message, error) {
 		isUnread := c.abandon() || isReset(err)
 		c.Fail(err)
 		if isUnread {
-			return Message{}, ErrNotStored
+			return Message{}, ErrNotApplied
 		}
 		return Message{}, err
 	}
 
 	if reply.Kind == UseHTTP {
 		c.Fail(nil) // the agent closes a connection with unread bytes
-		return Message{}, ErrNotStored
+		return Message{}, ErrNotApplied
 	}
 	c.Finish()
 	return reply, nil

@@ -155,8 +155,8 @@ func TestPutKnowsWhenItWasNotStored(t *testing.T) {
 	}
 
 	for name, c := range map[string]struct {
-		play          func(a *fakeAgent, agent *Conn)
-		wantNotStored bool
+		play           func(a *fakeAgent, agent *Conn)
+		wantNotApplied bool
 	}{
 		"the agent ends at once":        {func(_ *fakeAgent, agent *Conn) { agent.socket.Close() }, true},
 		"the agent ends before the end": {func(_ *fakeAgent, agent *Conn) { begin(agent); agent.socket.Close() }, true},
@@ -174,9 +174,9 @@ func TestPutKnowsWhenItWasNotStored(t *testing.T) {
 			call := a.Begin(t.Context(), "corpus")
 			go c.play(a, <-a.ends)
 
-			_, err := call.Put(Message{Kind: Put, Key: "a", Size: size}, make([]byte, size))
-			if err == nil || errors.Is(err, ErrNotStored) != c.wantNotStored {
-				t.Errorf("got %v, want an error that is ErrNotStored: %v", err, c.wantNotStored)
+			_, err := call.Change(Message{Kind: Put, Key: "a", Size: size}, make([]byte, size))
+			if err == nil || errors.Is(err, ErrNotApplied) != c.wantNotApplied {
+				t.Errorf("got %v, want an error that is ErrNotApplied: %v", err, c.wantNotApplied)
 			}
 		})
 	}

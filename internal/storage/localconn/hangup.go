@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// watchAfter is the time after which a put is watched. Most end before, and need no goroutine.
+// watchAfter is the time after which a put or a delete is watched. Most end before, and need no goroutine.
 const watchAfter = 50 * time.Millisecond
 
 // OnHangup calls hungUp if the client closes the connection or sends more before stop is called. It checks once before

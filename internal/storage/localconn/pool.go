@@ -48,7 +48,7 @@ type Pool struct {
 	Agent func(context.Context) (Agent, Guard)
 	// Token may be nil.
 	Token *token.File
-	// Patience is how long a call waits for the agent, unless the agent may have stored a put. The call then goes
+	// Patience is how long a call waits for the agent, unless the agent may have applied a change. The call then goes
 	// over HTTP, which knows how to treat a slow or frozen agent.
 	Patience time.Duration
 

@@ -1,5 +1,5 @@
-// Package localconn is the local connection: an upgraded HTTP connection on the agent's unix socket, for the gets and
-// puts of one instance. It passes files as descriptors. DESIGN.md has the protocol, which Python's
+// Package localconn is the local connection: an upgraded HTTP connection on the agent's unix socket, for the calls on
+// single objects of one instance. It passes files as descriptors. DESIGN.md has the protocol, which Python's
 // _storage/connection.py speaks too.
 package localconn
 
@@ -24,15 +24,18 @@ const (
 	Get     Kind = 1
 	GetMany Kind = 2 // Extra has the keys; see AppendKeys. Each key gets a reply
 	Put     Kind = 3 // Extra has the header lines of a PUT request, and the object follows
+	Stat    Kind = 9
+	Delete  Kind = 10 // Extra has the header lines of a DELETE request
 )
 
 // The kinds of reply.
 const (
 	Bytes   Kind = 4 // the object follows
 	File    Kind = 5 // the object's descriptor comes with the head
-	Stored  Kind = 6 // Extra is the objects.Info in JSON
+	Stored  Kind = 6 // answers Put and Stat; Extra is the objects.Info in JSON
 	Failed  Kind = 7 // Extra is the wire.Error in JSON
 	UseHTTP Kind = 8 // nothing was changed or counted
+	Deleted Kind = 11
 )
 
 // Flags are the options of a get.

@@ -33,12 +33,17 @@ func localConnectionsOf(client *http.Client) *localconn.Pool {
 	return nil
 }
 
+// begin returns nil if the call for a key must go over HTTP.
+func (b *Backend) begin(ctx context.Context, key objects.Key) *localconn.Call {
+	if len(key) > objects.MaxKey {
+		return nil
+	}
+	return b.local.Begin(ctx, b.id)
+}
+
 // openLocally returns neither an object nor an error if the get must go over HTTP.
 func (b *Backend) openLocally(ctx context.Context, key objects.Key) (objects.Object, error) {
-	if len(key) > objects.MaxKey {
-		return nil, nil
-	}
-	call := b.local.Begin(ctx, b.id)
+	call := b.begin(ctx, key)
 	if call == nil {
 		return nil, nil
 	}
@@ -85,7 +90,7 @@ type localReply struct {
 	failure *wire.Error
 }
 
-// receive reads the reply to a get.
+// receive reads the reply to a get or a stat.
 func receive(call *localconn.Call) (localReply, error) {
 	m, err := call.Receive()
 	if err != nil {
@@ -112,7 +117,7 @@ func decode(m localconn.Message) (reply localReply, err error) {
 	case localconn.Failed:
 		reply.failure = new(wire.Error)
 		err = json.Unmarshal(m.Extra, reply.failure)
-	case localconn.UseHTTP:
+	case localconn.UseHTTP, localconn.Deleted:
 	default:
 		err = localconn.ErrMalformed
 	}
@@ -243,10 +248,10 @@ func (b *Backend) readForLocalPut(src *objects.Source, buffer func(size int) []b
 
 // putLocally reports false if it has not read from src.
 func (b *Backend) putLocally(ctx context.Context, key objects.Key, src *objects.Source, opts objects.PutOptions) (_ objects.Info, isDone bool, _ error) {
-	if opts.Replicas != 0 || opts.ReplicaTimeout != 0 || len(key) > objects.MaxKey {
+	if opts.Replicas != 0 || opts.ReplicaTimeout != 0 {
 		return objects.Info{}, false, nil
 	}
-	call := b.local.Begin(ctx, b.id)
+	call := b.begin(ctx, key)
 	if call == nil {
 		return objects.Info{}, false, nil
 	}
@@ -264,7 +269,7 @@ func (b *Backend) putLocally(ctx context.Context, key objects.Key, src *objects.
 
 	opts.Size, opts.Checksum, opts.ChecksumAtEnd = new(int64(len(data))), new(src.Sum()), nil
 	info, err := sendPut(call, key, data, opts)
-	if errors.Is(err, localconn.ErrNotStored) {
+	if errors.Is(err, localconn.ErrNotApplied) {
 		overHTTP := *b
 		overHTTP.local = nil
 		info, err = objects.New(&overHTTP).Put(ctx, key, bytes.NewReader(data), opts)
@@ -277,11 +282,22 @@ func sendPut(call *localconn.Call, key objects.Key, data []byte, opts objects.Pu
 	putHeaders(header, opts)
 	header.Del("Expect")
 
+	request := localconn.Message{Kind: localconn.Put, Key: key, Extra: linesOf(header), Size: int64(len(data))}
+	return change(call, request, data, localconn.Stored)
+}
+
+func linesOf(header http.Header) []byte {
 	var lines bytes.Buffer
 	header.Write(&lines)
+	return lines.Bytes()
+}
 
-	m, err := call.Put(localconn.Message{Kind: localconn.Put, Key: key, Extra: lines.Bytes(), Size: int64(len(data))}, data)
-	if errors.Is(err, localconn.ErrNotStored) {
+// change sends a put or a delete, and ends the call.
+//
+// Errors: localconn.ErrNotApplied, ErrOutcomeUnknown, and those of the agent.
+func change(call *localconn.Call, request localconn.Message, data []byte, success localconn.Kind) (objects.Info, error) {
+	m, err := call.Change(request, data)
+	if errors.Is(err, localconn.ErrNotApplied) {
 		return objects.Info{}, err
 	}
 
@@ -295,6 +311,49 @@ func sendPut(call *localconn.Call, key objects.Key, data []byte, opts objects.Pu
 		return objects.Info{}, unknown(err)
 	case reply.Kind == localconn.Failed:
 		return objects.Info{}, reply.failure
+	case reply.Kind != success:
+		return objects.Info{}, unknown(localconn.ErrMalformed)
 	}
 	return reply.info, nil
+}
+
+// deleteLocally reports false if it has changed nothing, and the delete must go over HTTP.
+func (b *Backend) deleteLocally(ctx context.Context, key objects.Key, opts objects.DeleteOptions) (isDone bool, _ error) {
+	if opts.Replicas != 0 || opts.ReplicaTimeout != 0 {
+		return false, nil
+	}
+	call := b.begin(ctx, key)
+	if call == nil {
+		return false, nil
+	}
+
+	header := http.Header{}
+	setCondition(header, opts.Condition)
+
+	_, err := change(call, localconn.Message{Kind: localconn.Delete, Key: key, Extra: linesOf(header)}, nil, localconn.Deleted)
+	return !errors.Is(err, localconn.ErrNotApplied), err
+}
+
+// statLocally reports false if the stat must go over HTTP.
+func (b *Backend) statLocally(ctx context.Context, key objects.Key) (_ objects.Info, isDone bool, _ error) {
+	call := b.begin(ctx, key)
+	if call == nil {
+		return objects.Info{}, false, nil
+	}
+
+	err := call.Request(localconn.Message{Kind: localconn.Stat, Key: key}, nil)
+	var reply localReply
+	if err == nil {
+		reply, err = receive(call)
+	}
+	if err != nil {
+		call.Fail(err)
+		return objects.Info{}, false, nil
+	}
+
+	call.Finish()
+	if reply.Kind == localconn.Failed {
+		return objects.Info{}, true, reply.failure
+	}
+	return reply.info, reply.Kind == localconn.Stored, nil
 }

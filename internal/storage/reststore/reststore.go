@@ -28,7 +28,7 @@ type Config struct {
 	Base string
 	// HTTP sends the requests. It must have no Timeout, because transfers can be long. If its
 	// transport has an ExpectContinueTimeout, a refused conditional upload sends no body. With the transport
-	// of a client on the agent's unix socket, gets and puts use its local connections.
+	// of a client on the agent's unix socket, gets, puts, stats and deletes use its local connections.
 	HTTP *http.Client
 	ID   wire.FrameDBID
 }
@@ -61,8 +61,12 @@ func New(cfg Config) *Backend {
 // maxFailure limits the bytes read from an error response.
 const maxFailure = 64 << 10
 
-// Stat sends a HEAD request.
+// Stat returns an object's metadata.
 func (b *Backend) Stat(ctx context.Context, key objects.Key) (objects.Info, error) {
+	if info, isDone, err := b.statLocally(ctx, key); isDone {
+		return info, err
+	}
+
 	res, err := b.do(ctx, http.MethodHead, key, nil)
 	if err != nil {
 		return objects.Info{}, err
@@ -104,6 +108,10 @@ func (b *Backend) Delete(ctx context.Context, key objects.Key, cond objects.Cond
 
 // DeleteWith is like Delete, but can wait for replicas.
 func (b *Backend) DeleteWith(ctx context.Context, key objects.Key, opts objects.DeleteOptions) error {
+	if isDone, err := b.deleteLocally(ctx, key, opts); isDone {
+		return err
+	}
+
 	wait := replicawait.For(opts.Replicas, opts.ReplicaTimeout)
 	res, err := b.do(ctx, http.MethodDelete, key, func(req *http.Request) {
 		setCondition(req.Header, opts.Condition)

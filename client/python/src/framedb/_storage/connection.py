@@ -1,4 +1,4 @@
-"""Gets and puts on a local connection. internal/storage/localconn/DESIGN.md has the protocol and its rules.
+"""The calls on a local connection. internal/storage/localconn/DESIGN.md has the protocol and its rules.
 
 Each call is one attempt of `Client.run`, and returns None for what must be repeated over HTTP. HTTP has the rules for
 resumption and for most errors. `instance` is the path of the instance's objects.
@@ -16,6 +16,8 @@ from .._errors import Error, error_from_json
 from .._transport.http import Agent, NoResponseError
 from .._transport.localconn import (
     BYTES,
+    DELETE,
+    DELETED,
     FAILED,
     FILE,
     GET,
@@ -26,6 +28,7 @@ from .._transport.localconn import (
     MAX_KEYS,
     MAX_PUT,
     PUT,
+    STAT,
     STORED,
     USE_HTTP,
     Connection,
@@ -39,6 +42,26 @@ _decode_json = json.JSONDecoder().raw_decode  # json.loads takes twice as long f
 
 def get(instance: str, key: str, target: memoryview | None, agent: Agent) -> Any:
     """Return an object's bytes. With a `target`, write them there and return their number."""
+    return _read(GET, instance, key, _receive_object, target, agent)
+
+
+def stat(instance: str, key: str, agent: Agent) -> ObjectInfo | None:
+    """Return an object's metadata."""
+    fields = _read(STAT, instance, key, _receive_fields, STORED, agent)
+    if fields is None:
+        return None
+
+    for name in ("created", "modified", "expires"):
+        if name in fields:  # the headers of HTTP always have three decimals
+            seconds, _, decimals = fields[name].removesuffix("Z").partition(".")
+            fields[name] = f"{seconds}.{decimals:0<3}Z"
+    return ObjectInfo.of(fields)
+
+
+def _read(
+    kind: int, instance: str, key: str, receive: Callable[[Connection, Any], Any], argument: Any, agent: Agent
+) -> Any:
+    """Send a request that changes nothing, and return `receive(connection, argument)`. Raises the agent's error."""
     try:
         name = str.encode(key)
     except (TypeError, UnicodeError):
@@ -48,8 +71,8 @@ def get(instance: str, key: str, target: memoryview | None, agent: Agent) -> Any
         return None
 
     try:
-        connection.send(HEAD.pack(GET, 0, len(name), 0, 0) + name)
-        result = _receive_object(connection, target)
+        connection.send(HEAD.pack(kind, 0, len(name), 0, 0) + name)
+        result = receive(connection, argument)
     except BaseException as e:
         agent.local.drop(connection, e)
         if isinstance(e, OSError):
@@ -137,6 +160,27 @@ def put(
 
     None means that nothing was stored. Raises the agent's error, and NoResponseError as a request over HTTP does.
     """
+    fields = _change(PUT, instance, key, headers, content, size, check_cancelled, timeout, agent)
+    return None if fields is None else ObjectInfo.of(fields)
+
+
+def delete(instance: str, key: str, headers: Mapping[str, str], timeout: float, agent: Agent) -> bool:
+    """Delete an object. False means that nothing was changed. Raises the errors of `put`."""
+    return _change(DELETE, instance, key, headers, memoryview(b""), 0, lambda: None, timeout, agent) is not None
+
+
+def _change(
+    kind: int,
+    instance: str,
+    key: str,
+    headers: Mapping[str, str],
+    content: Any,
+    size: int,
+    check_cancelled: Callable[[], None],
+    timeout: float,
+    agent: Agent,
+) -> dict[str, Any] | None:
+    """Send a put or a delete, and return the fields of its reply."""
     name = key.encode()
     extra = "".join([f"{header}: {value}\r\n" for header, value in headers.items()]).encode("latin-1")
     fits = len(name) <= MAX_KEY and len(extra) <= MAX_EXTRA
@@ -146,8 +190,8 @@ def put(
 
     try:
         check_cancelled()  # the upgrade may have waited
-        _send_put(
-            connection, HEAD.pack(PUT, 0, len(name), len(extra), size) + name + extra, content, size, check_cancelled
+        _send_change(
+            connection, HEAD.pack(kind, 0, len(name), len(extra), size) + name + extra, content, size, check_cancelled
         )
     except BaseException as e:
         agent.local.drop(connection, e)
@@ -156,7 +200,8 @@ def put(
         raise
 
     try:
-        result = _receive_stored(connection, timeout, agent)
+        _await_reply(connection, timeout, agent)
+        result = _receive_fields(connection, STORED if kind == PUT else DELETED)
     except BaseException as e:
         is_unread = connection.abandon()
         agent.local.drop(connection, e)
@@ -176,7 +221,7 @@ def put(
     return result
 
 
-def _send_put(connection: Connection, message: bytes, content: Any, size: int, check: Callable[[], None]) -> None:
+def _send_change(connection: Connection, message: bytes, content: Any, size: int, check: Callable[[], None]) -> None:
     if isinstance(content, memoryview):
         connection.send_bytes(message, content, check)
     elif isinstance(content, io.BytesIO):
@@ -191,21 +236,24 @@ def _send_put(connection: Connection, message: bytes, content: Any, size: int, c
         connection.send_file(content.fileno(), start, size, check)
 
 
-def _receive_stored(connection: Connection, timeout: float, agent: Agent) -> ObjectInfo | Error | None:
-    """Wait for the reply to a put. As over HTTP, the timeout ends the wait only if the agent answers nothing else."""
+def _await_reply(connection: Connection, timeout: float, agent: Agent) -> None:
+    """Wait for the reply to a change. As over HTTP, the timeout applies only if the agent answers nothing else."""
     deadline = time.monotonic() + LONGEST_WAIT
     while not connection.has_reply(timeout):
         if time.monotonic() > deadline or not agent.is_alive():
             raise TimeoutError("timed out")
 
+
+def _receive_fields(connection: Connection, success: int) -> dict[str, Any] | Error | None:
+    """Return the fields of a reply without an object, or the agent's error."""
     kind, _, extra = connection.receive()
-    if kind == STORED:
-        return ObjectInfo.of(_fields(extra))
+    if kind == success:
+        return _fields(extra) if kind == STORED else {}
     if kind == FAILED:
         return error_from_json(_fields(extra))
     if kind == USE_HTTP:
         return None
-    raise ProtocolError("the reply is not that of a put")
+    raise ProtocolError("the reply does not fit the request")
 
 
 def _fields(extra: bytes) -> dict[str, Any]:

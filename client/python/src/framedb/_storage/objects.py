@@ -410,7 +410,7 @@ class Objects:
     def exists(self, key: str) -> bool:
         """Report whether a key has an object, even a damaged one. Raises NotFoundError for a missing instance."""
         try:
-            self._client.request("HEAD", self._object_path(key))
+            self.stat(key)
         except Error as e:
             if isinstance(e, NotFoundError) and e.field == "key":
                 return False
@@ -420,6 +420,10 @@ class Objects:
 
     def stat(self, key: str) -> ObjectInfo:
         """Return an object's metadata. Raises NotFoundError."""
+        info = self._client.run(partial(local_connection.stat, self._base, key))
+        if info is not None:
+            return info
+
         headers = self._client.request("HEAD", self._object_path(key)).headers
         user = {
             name.lower().removeprefix("x-framedb-meta-"): header_text(value)
@@ -540,9 +544,13 @@ class Objects:
         return move_many(self._client, target, pairs, into or self.id, condition)
 
     def delete(self, key: str, *, replicas: int | None = None, if_match: str | None = None) -> None:
-        """Delete an object. `replicas` and `if_match` are those of `put`. Raises NotFoundError."""
+        """Delete an object. `replicas` and `if_match` are those of `put`.
+
+        Raises NotFoundError, and OutcomeUnknownError if the answer is lost.
+        """
         target, condition = replicated(self._object_path(key), replicas), condition_headers(False, if_match)
-        self._client.request("DELETE", target, headers=condition, once=bool(condition))
+        locally = partial(local_connection.delete, self._base, key, condition, self._client.settings.timeout)
+        self._client.delete(target, condition, locally if replicas is None else None)
 
     def delete_many(self, keys: Iterable[str]) -> builtins.list[Error | None]:
         """Delete objects, up to 1,000 with one request. Return None for each key whose object it has deleted.

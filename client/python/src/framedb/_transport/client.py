@@ -121,6 +121,19 @@ class Client:
             return self.run(lambda agent: self._detour.read(send, self.agents, self.settings.timeout, agent))
         return self.run(send, mutates, once)
 
+    def delete(self, target: str, condition: Mapping[str, str], locally: Callable[[Agent], bool] | None) -> None:
+        """Delete an object. Each attempt first calls `locally`, and uses HTTP if that returns False.
+
+        After a lost answer it makes no further attempt, which could delete an object that was put since.
+        """
+
+        def attempt(agent: Agent) -> None:
+            if locally is None or not locally(agent):
+                headers = {**condition, "X-Framedb-Min-Index": str(self._index)}
+                agent.request("DELETE", target, None, headers, self.settings.timeout)
+
+        self.run(attempt, mutates=True, once=True)
+
     def run(self, call: Callable[[Agent], T], mutates: bool = False, once: bool = False) -> T:
         """Call `call` with an agent, and retry transient errors at other agents for `retry_for` seconds.
 

@@ -257,10 +257,11 @@ class Agent:
         if DESCRIPTOR_HEADER in headers and not (self.address.socket and sys.platform == "linux"):
             headers = {name: value for name, value in headers.items() if name != DESCRIPTOR_HEADER}
 
+        may_resend = _repeatable(body) and (method != "DELETE" or "Idempotency-Key" in headers)
         while True:
             with self._lock:
                 reused = self._idle.pop() if self._idle and not once else None
-            if reused and reused.sock and not _repeatable(body) and not _is_usable(reused.sock):
+            if reused and reused.sock and not may_resend and not _is_usable(reused.sock):
                 reused.close()
                 continue
 
@@ -285,7 +286,7 @@ class Agent:
             except (OSError, http.client.HTTPException) as e:
                 connection.close()
                 # The agent may have closed a kept connection before it got the request.
-                if reused and _repeatable(body) and not isinstance(e, TimeoutError):
+                if reused and may_resend and not isinstance(e, TimeoutError):
                     continue
                 raise NoResponseError(self, e, sent) from e
             except BaseException:

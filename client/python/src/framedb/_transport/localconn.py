@@ -14,12 +14,13 @@ from typing import Any
 
 from .._fork import register
 
-GET, GET_MANY, PUT, BYTES, FILE, STORED, FAILED, USE_HTTP = range(1, 9)
+GET, GET_MANY, PUT, BYTES, FILE, STORED, FAILED, USE_HTTP, STAT, DELETE, DELETED = range(1, 12)
 MAX_KEY, MAX_EXTRA, MAX_PUT = 255, 64 << 10, 64 << 20  # bytes
 MAX_KEYS = 64
 
 HEAD = struct.Struct("<BBHIQ")  # kind, flags, length of the key, length of the extra, size
 
+_REPLIES = frozenset((BYTES, FILE, STORED, FAILED, USE_HTTP, DELETED))
 _DESCRIPTOR = struct.Struct("i")
 _SEND_BUFFER = 1 << 20  # bytes; it lets a put finish without waiting for the agent
 _FILE_PIECE = 256 << 10  # bytes that fit into a writable socket
@@ -110,7 +111,7 @@ class Connection:
             head += self._receive_exactly(HEAD.size - len(head))
 
         kind, _, key_length, extra_length, size = HEAD.unpack(head)
-        if not BYTES <= kind <= USE_HTTP or key_length or extra_length > MAX_EXTRA:
+        if kind not in _REPLIES or key_length or extra_length > MAX_EXTRA:
             raise ProtocolError("the reply is malformed")
         if (kind == FILE) != bool(descriptors):  # the kernel drops the descriptor if this process has too many
             raise ProtocolError("the reply and its descriptor do not match")
@@ -180,7 +181,7 @@ class Connection:
             os.close(descriptor)
 
     def abandon(self) -> bool:
-        """Hang up, and report whether the agent has yet to read the last byte. If so, it will not store the put."""
+        """Hang up, and report whether the agent has yet to read the last byte. If so, it will change nothing."""
         import fcntl
         import termios
 
