@@ -201,17 +201,21 @@ func (u *upload) attachBody(ctx context.Context, tx *sql.Tx, m *meta) error {
 		return err
 	}
 
-	var rows []any
-	for n, sums := range u.extents() {
-		rows = append(rows, u.version[:], n, m.extentSum(n, sums), sums)
-	}
-
 	// The largest body has 1,024 rows. A round trip for each could outlast the commit's timeout.
+	rows := u.extentValues(m)
 	if len(rows) > chunkColumns {
 		return u.b.insertMany(ctx, tx, u.b.putChunks, chunkColumns, rows)
 	}
 	_, err := tx.StmtContext(ctx, u.b.stmt.putChunk).ExecContext(ctx, rows...)
 	return err
+}
+
+// extentValues returns the arguments of putChunks.
+func (u *upload) extentValues(m *meta) (rows []any) {
+	for n, sums := range u.extents() {
+		rows = append(rows, u.version[:], n, m.extentSum(n, sums), sums)
+	}
+	return rows
 }
 
 // abandonBody hands the body of a failed put to the next sweep.

@@ -49,13 +49,21 @@ func (b *Backend) account(ctx context.Context, tx *sql.Tx, added int64) error {
 		return nil
 	}
 
-	slot := b.firstSlot()
-	if b.bucket.Limit == 0 {
-		slot += rand.N(usageSlots)
-	}
-	if err := b.addToSlot(ctx, tx, slot, added); err != nil {
+	if err := b.addToSlot(ctx, tx, b.chooseSlot(), added); err != nil {
 		return err
 	}
+	return b.checkLimit(ctx, tx, added)
+}
+
+func (b *Backend) chooseSlot() int {
+	if b.bucket.Limit != 0 {
+		return b.firstSlot()
+	}
+	return b.firstSlot() + rand.N(usageSlots)
+}
+
+// checkLimit follows the change of the count.
+func (b *Backend) checkLimit(ctx context.Context, tx *sql.Tx, added int64) error {
 	if b.bucket.Limit == 0 || added <= 0 {
 		return nil
 	}

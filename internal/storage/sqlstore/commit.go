@@ -71,14 +71,20 @@ func (b *Backend) commit(ctx context.Context, key objects.Key, m *meta, opts obj
 
 // lockKey locks the key for this transaction.
 func (b *Backend) lockKey(ctx context.Context, tx *sql.Tx, key objects.Key) (*lockedKey, error) {
-	var none [16]byte
-	if _, err := tx.StmtContext(ctx, b.stmt.place).ExecContext(ctx, []byte(key), none[:]); err != nil {
+	var none version
+	place := []any{[]byte(key), none[:]}
+
+	lock, args := b.stmt.lock, []any{[]byte(key)}
+	if b.stmt.placeAndLock != nil {
+		lock, args = b.stmt.placeAndLock, append(place, args...)
+	} else if _, err := tx.StmtContext(ctx, b.stmt.place).ExecContext(ctx, place...); err != nil {
 		return nil, err
 	}
+
 	h := &lockedKey{b: b, tx: tx, key: key}
 	var v, text []byte
 	var expires int64
-	if err := tx.StmtContext(ctx, b.stmt.lock).QueryRowContext(ctx, []byte(key)).Scan(&h.now, &v, &expires, &text); err != nil {
+	if err := tx.StmtContext(ctx, lock).QueryRowContext(ctx, args...).Scan(&h.now, &v, &expires, &text); err != nil {
 		return nil, err
 	}
 	h.meta = metaOfRow(v, expires, text)
@@ -114,14 +120,17 @@ func (h *lockedKey) replace(ctx context.Context, m *meta, opts objects.PutOption
 
 // setMeta changes nothing if data_table has the key in a row whose own key is longer than maxLength.
 func (h *lockedKey) setMeta(ctx context.Context, m *meta, maxLength int) (isSet bool, err error) {
-	update := h.tx.StmtContext(ctx, h.b.stmt.setMeta)
-	res, err := update.ExecContext(ctx, m.version[:], m.expires, m.encode(), []byte(h.key), string(h.key), maxLength)
+	res, err := h.tx.StmtContext(ctx, h.b.stmt.setMeta).ExecContext(ctx, h.setMetaValues(m, maxLength)...)
 	if err != nil {
 		return false, err
 	}
 
 	n, err := res.RowsAffected()
 	return n > 0, err
+}
+
+func (h *lockedKey) setMetaValues(m *meta, maxLength int) []any {
+	return []any{m.version[:], m.expires, m.encode(), []byte(h.key), string(h.key), maxLength}
 }
 
 // collisionError returns an error that names the row with which the key collides. The error rolls

@@ -142,9 +142,7 @@ func (b *Backend) insertAll(ctx context.Context, batch []*insertion) outcome {
 	}
 	// The order prevents deadlocks, unless a key is a row in one batch and a body in another. commit then retries.
 	slices.SortFunc(batch, func(a, b *insertion) int { return strings.Compare(string(a.key), string(b.key)) })
-	var added int64
 	for _, in := range batch {
-		added += in.meta.size
 		b.clock.stamp(in.meta, now, in.ttl)
 	}
 	tx, err := b.db.BeginTx(ctx, nil)
@@ -153,12 +151,7 @@ func (b *Backend) insertAll(ctx context.Context, batch []*insertion) outcome {
 	}
 	// Watching a context costs the driver two goroutine switches per statement. The
 	// connection's timeouts bound these statements, as they bound COMMIT.
-	unwatched := context.WithoutCancel(ctx)
-	err = b.insertObjects(unwatched, tx, batch)
-	if err == nil {
-		err = b.account(unwatched, tx, added)
-	}
-	if err != nil {
+	if err := b.insertAndAccount(context.WithoutCancel(ctx), tx, batch); err != nil {
 		tx.Rollback()
 		return notInserted
 	}
@@ -169,6 +162,22 @@ func (b *Backend) insertAll(ctx context.Context, batch []*insertion) outcome {
 		return maybeInserted
 	}
 	return notInserted
+}
+
+func (b *Backend) insertAndAccount(ctx context.Context, tx *sql.Tx, batch []*insertion) error {
+	if len(batch) == 1 && b.fitsCompound(batch[0]) {
+		return b.insertByCompound(ctx, tx, batch[0])
+	}
+
+	if err := b.insertObjects(ctx, tx, batch); err != nil {
+		return err
+	}
+
+	var added int64
+	for _, in := range batch {
+		added += in.meta.size
+	}
+	return b.account(ctx, tx, added)
 }
 
 // insertObjects fails if one of the keys is in use.
@@ -190,17 +199,25 @@ func (b *Backend) insertObjects(ctx context.Context, tx *sql.Tx, batch []*insert
 	return nil
 }
 
-// insertBody takes the body's time while its key is locked, because a rebuild orders a key's records by their times.
-func (b *Backend) insertBody(ctx context.Context, tx *sql.Tx, in *insertion) error {
+// lockForBody takes the body's time while its key is locked, because a rebuild orders a key's records by their times.
+func (b *Backend) lockForBody(ctx context.Context, tx *sql.Tx, in *insertion) (*lockedKey, error) {
 	locked, err := b.lockKey(ctx, tx, in.key)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if locked.exists() || locked.damaged {
-		return errNotTogether
+		return nil, errNotTogether
 	}
 
 	b.clock.stamp(in.meta, locked.now, in.ttl)
+	return locked, nil
+}
+
+func (b *Backend) insertBody(ctx context.Context, tx *sql.Tx, in *insertion) error {
+	locked, err := b.lockForBody(ctx, tx, in)
+	if err != nil {
+		return err
+	}
 	if err := in.body.attachBody(ctx, tx, in.meta); err != nil {
 		return err
 	}

@@ -124,6 +124,9 @@ type statements struct {
 	putChunk, putChunks            *sql.Stmt // insert one part and chunkBatch parts, respectively
 	addUsage, usage, usageWithMeta *sql.Stmt // nil unless the database is that of a bucket
 	announced                      *sql.Stmt // likewise; finds an announcement that is not older than a limit
+
+	// These are compound statements, and nil unless the database is that of a bucket on MariaDB.
+	placeAndLock, wholeRow, wholeBody *sql.Stmt
 }
 
 func (b *Backend) prepareAll(ctx context.Context) (statements, error) {
@@ -140,29 +143,35 @@ func (b *Backend) prepareAll(ctx context.Context) (statements, error) {
 		read = selectData + " FROM framedb_objects m LEFT JOIN data_table d ON d.`key` = ? WHERE m.k = ?"
 	}
 
+	// place locks a key by upserting its row. Locking a missing row would take a gap lock,
+	// which causes deadlocks in InnoDB.
+	place := "INSERT INTO framedb_objects (k, version, expires, meta) VALUES (?, ?, 0, " + d.noBytes + ")" + d.orUpdate + "k = k"
+	lock := "SELECT " + d.now + ", version, expires, meta FROM framedb_objects WHERE k = ?" + d.forUpdate
+	setMeta := "UPDATE framedb_objects SET version = ?, expires = ?, meta = ?" + b.clearSeq() + " WHERE k = ?" +
+		" AND NOT EXISTS (SELECT 1 FROM data_table WHERE `key` = ? AND LENGTH(`key`) > ?)"
+	const finish = "DELETE FROM framedb_uploads WHERE version = ? AND dead = 0"
+	const addUsage = "UPDATE framedb_usage SET bytes = bytes + ? WHERE slot = ?"
+
 	all := []statement{
 		{&s.read, read},
 		{&s.readAny, selectData + joinedTables},
 		{&s.now, "SELECT " + d.now},
 		{&s.stat, "SELECT " + d.now + ", m.meta, d.`key` IS NOT NULL, COALESCE(d." + isPadded + ", 0), COALESCE(LENGTH(d.data), 0), CRC32(COALESCE(d.data, ''))" + joinedTables},
 		{&s.chunks, "SELECT n, sum, data FROM framedb_chunks WHERE version = ? AND n >= ? AND n < ? ORDER BY n"},
-		// place locks a key by upserting its row. Locking a missing row would take a gap lock,
-		// which causes deadlocks in InnoDB.
-		{&s.place, "INSERT INTO framedb_objects (k, version, expires, meta) VALUES (?, ?, 0, " + d.noBytes + ")" + d.orUpdate + "k = k"},
-		{&s.lock, "SELECT " + d.now + ", version, expires, meta FROM framedb_objects WHERE k = ?" + d.forUpdate},
+		{&s.place, place},
+		{&s.lock, lock},
 		{&s.lockRow, "SELECT " + isPadded + ", COALESCE(LENGTH(data), 0), CRC32(COALESCE(data, '')) FROM data_table WHERE `key` = ?" + d.forUpdate},
 		{&s.lockData, "SELECT data FROM data_table WHERE `key` = ?" + d.forUpdate},
 		{&s.putRow, "INSERT INTO data_table (`key`, data) VALUES (?, ?)" + d.orReplace("data")},
 		{&s.dropRow, "DELETE FROM data_table WHERE `key` = ? AND LENGTH(`key`) = ?"},
-		{&s.setMeta, "UPDATE framedb_objects SET version = ?, expires = ?, meta = ?" + b.clearSeq() + " WHERE k = ?" +
-			" AND NOT EXISTS (SELECT 1 FROM data_table WHERE `key` = ? AND LENGTH(`key`) > ?)"},
+		{&s.setMeta, setMeta},
 		{&s.dropMeta, "DELETE FROM framedb_objects WHERE k = ?"},
 		{&s.trace, b.insertTraces(1)},
 		{&s.newMeta, insertMetas(1)},
 		{&s.newRow, insertRows(1)},
 		{&s.begin, b.beginUploads(1)},
 		{&s.touch, "UPDATE framedb_uploads SET touched = " + d.now + " WHERE version = ? AND dead = 0"},
-		{&s.finish, "DELETE FROM framedb_uploads WHERE version = ? AND dead = 0"},
+		{&s.finish, finish},
 		{&s.retire, "INSERT INTO framedb_uploads (version, dead, touched) VALUES (?, 1, ?)" + d.orReplace("dead", "touched")},
 		{&s.putChunk, b.putChunks(1)},
 		{&s.putChunks, b.putChunks(chunkBatch)},
@@ -171,9 +180,15 @@ func (b *Backend) prepareAll(ctx context.Context) (statements, error) {
 		const used = "CAST(COALESCE(SUM(bytes), 0) AS SIGNED) FROM framedb_usage WHERE slot < ?"
 		all = append(all,
 			statement{&s.announced, "SELECT 1 FROM framedb_uploads WHERE version = ? AND dead = 0 AND touched >= " + d.now + " - ?"},
-			statement{&s.addUsage, "UPDATE framedb_usage SET bytes = bytes + ? WHERE slot = ?"},
+			statement{&s.addUsage, addUsage},
 			statement{&s.usage, "SELECT " + used},
 			statement{&s.usageWithMeta, "SELECT (SELECT meta FROM framedb_objects WHERE k = ?), " + used})
+	}
+	if b.bucket != nil && engineOf(b.limits.Engine) == wire.EngineMariaDB {
+		all = append(all,
+			statement{&s.placeAndLock, compound(place, lock)},
+			statement{&s.wholeRow, compound(insertMetas(1), insertRows(1), addUsage, failWithoutRow)},
+			statement{&s.wholeBody, compound(finish, failWithoutRow, b.putChunks(1), setMeta, failWithoutRow, addUsage, failWithoutRow)})
 	}
 	for _, p := range all {
 		stmt, err := b.db.PrepareContext(ctx, b.sql(p.text))
@@ -198,7 +213,7 @@ func (s *statements) close() {
 	for _, stmt := range []*sql.Stmt{
 		s.read, s.stat, s.now, s.chunks, s.place, s.lock, s.lockRow, s.lockData, s.putRow, s.dropRow, s.setMeta, s.dropMeta,
 		s.begin, s.touch, s.finish, s.retire, s.putChunk, s.putChunks, s.newMeta, s.newRow, s.readAny, s.addUsage, s.usage, s.usageWithMeta,
-		s.announced, s.trace,
+		s.announced, s.trace, s.placeAndLock, s.wholeRow, s.wholeBody,
 	} {
 		if stmt != nil {
 			stmt.Close()
