@@ -77,7 +77,7 @@ func startOn(t testing.TB, host string, env ...string) *node {
 		Command: func(port int) *exec.Cmd {
 			cmd := exec.Command(os.Args[0], "--dev", "--data-dir", filepath.Join(dir, "d"), "--listen", fmt.Sprintf("%s:%d", n.host, port), "--advertise", n.host)
 			cmd.Env = append(append(os.Environ(), childEnv+"=1", "FRAMEDB_REDIS_PORT=0", "FRAMEDB_RAFT_BIND="+n.host+":0", "FRAMEDB_GOSSIP_BIND="+n.host+":0",
-				"FRAMEDB_NODE_NAME=edge-1", "FRAMEDB_STOP_PROCESSES_ON_EXIT=true"), env...)
+				"FRAMEDB_NODE_NAME=edge-1", "FRAMEDB_STOP_PROCESSES_ON_EXIT=true", agenttest.WithMariaDB()), env...)
 			return cmd
 		},
 		Ready: func(port int) error {

@@ -29,7 +29,7 @@ print_left_out() {
   local lines=()
   has_redis || lines+=("Redis 7 or later, for clusters in memory, failover and frames: apt-get install redis-server")
   PATH=$PATH:/usr/sbin command -v mariadbd >/dev/null ||
-    lines+=("MariaDB, so buckets use SQLite and files: apt-get install mariadb-server-core")
+    lines+=("MariaDB, for instances and for buckets on several nodes: apt-get install mariadb-server-core")
   command -v ffmpeg >/dev/null || lines+=("ffmpeg, for cameras and video: apt-get install ffmpeg")
   ((${#lines[@]} > 0)) || return 0
 

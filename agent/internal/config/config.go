@@ -131,6 +131,7 @@ type Config struct {
 	SentinelPort int `koanf:"sentinel_port"`
 	// TiDBServer and MariaDB are the database programs of the process driver. They are looked
 	// up when a persistent instance is created. It gets TiDB only if TiDBServer is set.
+	// The buckets of a standalone agent get SQLite unless one of them is set.
 	TiDBServer string `koanf:"tidb_server"`
 	MariaDB    string `koanf:"mariadbd"`
 	// StoragePort is where the search for a persistent instance's free port starts.

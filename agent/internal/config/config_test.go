@@ -80,6 +80,25 @@ func TestAnonymousRoleIsNoneByDefault(t *testing.T) {
 	}
 }
 
+func TestStandaloneAgentPrefersSQLiteUnlessItNamesAServer(t *testing.T) {
+	for name, c := range map[string]struct {
+		config           Config
+		hasMariaDB, want bool
+	}{
+		"MariaDB is installed":       {Config{}, true, true},
+		"MariaDB is named":           {Config{MariaDB: "mariadbd"}, true, false},
+		"a missing MariaDB is named": {Config{MariaDB: "mariadbd"}, false, true},
+		"TiDB is named":              {Config{TiDBServer: "tidb-server"}, false, false},
+		"further agents will come":   {Config{Expect: 3}, true, false},
+		"Kubernetes":                 {Config{Driver: KubernetesDriver}, true, false},
+		"a personal agent":           {Config{Personal: true, MariaDB: "mariadbd"}, true, true},
+	} {
+		if got := PrefersSQLite(&c.config, c.hasMariaDB); got != c.want {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}
+
 func TestDevFlagSetsDefaults(t *testing.T) {
 	c, err := load(t, []string{"--dev"}, nil, "")
 	if err != nil {

@@ -59,9 +59,10 @@ func (c *Config) applyDefaults(isGiven func(key string) bool) {
 func IsStandalone(c *Config) bool { return len(c.Join) == 0 && c.Expect <= 1 }
 
 // PrefersSQLite reports whether a new bucket gets SQLite while its node is the only one.
+// An installed MariaDB counts only if the setting mariadbd names it.
 func PrefersSQLite(c *Config, hasMariaDB bool) bool {
-	hasServer := hasMariaDB || c.TiDBServer != ""
-	return c.Personal || (IsStandalone(c) && c.Driver != KubernetesDriver && !hasServer)
+	namesServer := (c.MariaDB != "" && hasMariaDB) || c.TiDBServer != ""
+	return c.Personal || (IsStandalone(c) && c.Driver != KubernetesDriver && !namesServer)
 }
 
 // fillMembership sets the defaults that depend on whether the agent is standalone.

@@ -28,6 +28,11 @@ def program() -> str:
     return path
 
 
+def mariadbd() -> str:
+    """Return the setting that gives the buckets of a single agent the engine of larger deployments."""
+    return shutil.which("mariadbd") or "/usr/sbin/mariadbd"
+
+
 def write_entry_points(parent: Path) -> str:
     """Return a new directory for PYTHONPATH with the entry point of pyproject.toml, as `pip install` leaves it."""
     project = (ROOT / "client" / "python" / "pyproject.toml").read_text()
@@ -118,6 +123,7 @@ class Agent:
             "FRAMEDB_RAFT_BIND": free,
             "FRAMEDB_GOSSIP_BIND": free,
             "FRAMEDB_STOP_PROCESSES_ON_EXIT": "true",
+            **({"FRAMEDB_MARIADBD": mariadbd()} if self.binary == program() else {}),
             **self.env,
         }
         command = [self.binary, "agent", "--dev", "--data-dir", str(self.dir / "d"), "--listen", self.tcp, *self.args]

@@ -214,7 +214,7 @@ def shell_with_agent() -> Iterator[Shell]:
         (home / "framedb").symlink_to(Path(program()).resolve())
 
         s3, camera = (f"127.0.0.1:{stack.enter_context(reserve_port()).getsockname()[1]}" for _ in range(2))
-        agent = Agent(f"--s3-listen={s3}", FRAMEDB_NODE_NAME="node1", TZ="UTC")
+        agent = Agent(f"--s3-listen={s3}", FRAMEDB_NODE_NAME="node1", FRAMEDB_MARIADBD="", TZ="UTC")
         stack.callback(agent.remove)
         agent.start().run("cluster", "create", "demo", "--replicas", "1")
 

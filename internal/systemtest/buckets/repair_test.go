@@ -134,7 +134,7 @@ func TestDatabaseThatDoesNotStartGetsAHarmlessCure(t *testing.T) {
 	}
 
 	const nobody = 65534
-	a := agenttest.New(t, agenttest.AnonymousAdmin) // the test is another user
+	a := agenttest.New(t, agenttest.WithMariaDB(), agenttest.AnonymousAdmin) // the test is another user
 	program, err := os.ReadFile(agenttest.Binary())
 	agenttest.Must(t, err)
 	a.Binary = filepath.Join(a.Dir, "framedb")

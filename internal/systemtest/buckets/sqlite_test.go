@@ -99,6 +99,19 @@ func TestSQLiteConvertsWhenASecondNodeJoins(t *testing.T) {
 	second.AwaitStatus(0)
 }
 
+func TestSQLiteIsTheDefaultBesideAnInstalledMariaDB(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, agenttest.Binary(), agenttest.DefaultEngine)
+	s.agent.AwaitEngine("corpus", wire.EngineSQLite)
+
+	d := s.agent.Deployment()
+	s.agent = d.Add("n2", "FRAMEDB_NODE_TAG=site")
+	d.StartReady()
+
+	s.agent.AwaitEngine("corpus", wire.EngineMariaDB)
+	s.wantWhole()
+}
+
 func TestSQLiteFolderOfALaptopIsAdoptedByServers(t *testing.T) {
 	t.Parallel()
 	s := newSQLiteSite(t)

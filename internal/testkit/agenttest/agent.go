@@ -30,6 +30,9 @@ const (
 	AnonymousAdmin = "FRAMEDB_ANONYMOUS_ROLE=admin"
 	// WithoutMariaDB hides MariaDB, so the new buckets of a single agent get SQLite.
 	WithoutMariaDB = "FRAMEDB_MARIADBD=/nonexistent/mariadbd"
+	// DefaultEngine leaves the setting mariadbd empty, as users do. Other agents of tests have it, so that the
+	// buckets of a single agent run on the engine of larger deployments.
+	DefaultEngine = "FRAMEDB_MARIADBD="
 )
 
 // Agent is an agent process with the process driver, and the servers that it starts.
@@ -146,7 +149,7 @@ func (a *Agent) Start(flags ...string) error {
 	cmd := exec.Command(line[0], line[1:]...)
 
 	defaults := []string{"FRAMEDB_REDIS_PORT=0", "FRAMEDB_LOG_LEVEL=info", "FRAMEDB_GOSSIP_BIND=" + a.Gossip(), "FRAMEDB_RAFT_BIND=" + a.Raft()}
-	cmd.Env = slices.Concat(Environ(), defaults, a.anonymousRole(), a.deployment.settingsOf(a), a.Env)
+	cmd.Env = slices.Concat(Environ(), defaults, a.anonymousRole(), a.namedMariaDB(), a.deployment.settingsOf(a), a.Env)
 
 	a.readiness = &readyWatch{log: &a.Log}
 	cmd.Stderr = a.readiness
@@ -172,6 +175,23 @@ func (a *Agent) anonymousRole() []string {
 		return nil
 	}
 	return []string{AnonymousAdmin}
+}
+
+// namedMariaDB is explained at [DefaultEngine]. A release prefers an installed MariaDB anyway.
+func (a *Agent) namedMariaDB() []string {
+	if a.Binary != Binary() {
+		return nil
+	}
+	return []string{WithMariaDB()}
+}
+
+// WithMariaDB returns the setting that gives the new buckets of a single agent MariaDB.
+func WithMariaDB() string {
+	path, err := exec.LookPath("mariadbd")
+	if err != nil {
+		path = "/usr/sbin/mariadbd"
+	}
+	return "FRAMEDB_MARIADBD=" + path
 }
 
 // WaitReady waits until the agent has logged that it is ready. It sends no request.
