@@ -38,6 +38,8 @@ type pageChecker struct {
 	passed uint64
 	// unnoted is damage that the disk has refused to take note of. Guarded by mu.
 	unnoted string
+	// logged is the damage of the latest report. Guarded by mu.
+	logged string
 }
 
 // complete adds what is known of the pages to a report, and takes note of what the checks need.
@@ -52,6 +54,12 @@ func (c *pageChecker) complete(report *copies.Report, dir galera.Dir, wanted uin
 	c.dir, c.state, c.wanted = dir, report.State, wanted
 
 	report.Damage, report.Passed = cmp.Or(damage, c.unnoted), c.passed
+
+	// A check of the bucket and a full copy find damage too, so it is logged here and not by the checker's own checks.
+	if report.Damage != "" && report.Damage != c.logged {
+		c.log.Error("the database of the member on this node is damaged; check its disk", "dir", dir, "err", report.Damage)
+	}
+	c.logged = report.Damage
 }
 
 // forget follows the replacement of the database.
@@ -121,8 +129,8 @@ func (c *pageChecker) note(ctx context.Context, dir galera.Dir, err error, numbe
 	case err == nil:
 		c.passed, c.unnoted = max(c.passed, number), ""
 	case isDamaged:
-		c.log.Error("the database of the member on this node is damaged", "dir", dir, "err", err)
 		if !isNoted {
+			c.log.Warn("the damage of the member on this node cannot be recorded on its disk", "err", err)
 			c.unnoted = damage.What
 		}
 	case ctx.Err() == nil:

@@ -3,6 +3,9 @@ package member
 import (
 	"errors"
 	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/framedb/framedb/internal/storage/copies"
@@ -28,5 +31,25 @@ func TestCheckCountsAsPassedOnlyIfItHasReadIntactPages(t *testing.T) {
 		if got.Passed != c.passed || got.Damage != c.damage {
 			t.Errorf("after %v: got the check %d and the damage %q, want %d and %q", c.result, got.Passed, got.Damage, c.passed, c.damage)
 		}
+	}
+}
+
+// A check of the bucket finds damage without the checker, and the member may heal before anyone reads its status.
+func TestDamageIsLoggedOnceWhicheverCheckHasFoundIt(t *testing.T) {
+	fx := newFixture(t)
+	dir := fx.host.dir
+	fx.must(os.WriteFile(filepath.Join(string(dir), "data", "aria_log.00000001"), nil, 0o600))
+	if err := dir.Check(t.Context()); dir.Damage() == "" {
+		t.Fatalf("got %v, want damage", err)
+	}
+
+	var log strings.Builder
+	checker := pageChecker{log: slog.New(slog.NewTextHandler(&log, nil))}
+	for range 2 {
+		checker.complete(&copies.Report{}, dir, 0)
+	}
+
+	if got := strings.Count(log.String(), dir.Damage()); got != 1 {
+		t.Errorf("got the log %q, want %q once", log.String(), dir.Damage())
 	}
 }
