@@ -106,8 +106,10 @@ func classify(err error) (transient, unanswered bool, result error) {
 		return false, false, withCode(wire.CodeForbidden, "Redis refuses this user", err)
 	case redis.HasErrorPrefix(err, "MISCONF"):
 		return false, false, withCode(wire.CodeDiskFull, "Redis cannot write to its disk and refuses writes", err)
+	case redis.IsNoReplicasError(err):
+		return true, false, withCode(wire.CodeUnavailable, "the master refuses writes while too few replicas answer; see framedb status", err)
 	case redis.IsReadOnlyError(err), redis.IsLoadingError(err), redis.IsMasterDownError(err),
-		redis.IsNoReplicasError(err), redis.IsTryAgainError(err), redis.IsMaxClientsError(err),
+		redis.IsTryAgainError(err), redis.IsMaxClientsError(err),
 		redis.HasErrorPrefix(err, "BUSY"):
 		return true, false, withCode(wire.CodeUnavailable, "Redis is temporarily unavailable", err)
 	case redis.HasErrorPrefix(err, "WRONGTYPE"):

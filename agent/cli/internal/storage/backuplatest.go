@@ -44,7 +44,7 @@ func chooseLatest(id wire.FrameDBID, all []wire.Backup) (wire.Backup, error) {
 		case b.Damaged != "":
 			return refuse("the backup %s cannot be read, and may be the latest", b.Name)
 		case b.Identity != all[0].Identity || b.FrameDB != all[0].FrameDB:
-			return refuse("the backups %s and %s do not name the same identity", all[0].Name, b.Name)
+			return refuse("the backups %s and %s may be of different instances that had this name", all[0].Name, b.Name)
 		case len(b.Prefixes)+len(b.Keys) > 0:
 		case newest == nil || b.Created.After(newest.Created):
 			newest = b

@@ -19,7 +19,7 @@ func TestChooseLatest(t *testing.T) {
 		"chose newer":           {older, newer, on(3, wire.Backup{Name: "part", Prefixes: []string{"a/"}})},
 		"chose z-older":         {older, on(0, wire.Backup{Name: "gaps", Skipped: 1})},
 		"chose latest":          {newer, on(1, wire.Backup{Name: "latest"})},
-		"the same identity":     {older, on(3, wire.Backup{Name: "empty", Identity: "0123456789abcdef"})},
+		"different instances":   {older, on(3, wire.Backup{Name: "empty", Identity: "0123456789abcdef"})},
 		"cannot be read":        {older, {Name: "broken", Damaged: "a bit"}},
 		"gaps, lacks 2 objects": {older, on(3, wire.Backup{Name: "gaps", Skipped: 2})},
 		"has no backup":         nil,
