@@ -65,8 +65,8 @@ func TestLinkAndRecordingDoNotShareAFolder(t *testing.T) {
 
 	wantConflict := func(c state.Command) {
 		t.Helper()
-		if r := l.do(t, c); !errors.Is(r.Err, wire.ErrConflict) {
-			t.Errorf("%+v: got %v, want a conflict", c, r.Err)
+		if err := asError(l.do(t, c).Err); !errors.Is(err, wire.ErrConflict) {
+			t.Errorf("%+v: got %v, want a conflict", c, err)
 		}
 	}
 
