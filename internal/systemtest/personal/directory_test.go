@@ -208,9 +208,11 @@ func TestDirectoryResultsNameTheirMissingFiles(t *testing.T) {
 	agenttest.Must(t, err)
 	defer out.Close()
 
-	var warnings strings.Builder
+	var refusal strings.Builder
 	redirected := u.command("job results ./docs words -o csv")
-	redirected.Stdout, redirected.Stderr = out, &warnings
-	agenttest.Must(t, redirected.Run())
-	agenttest.Must(t, agenttest.ContainsAll(warnings.String(), "--exclude words.csv"))
+	redirected.Stdout, redirected.Stderr = out, &refusal
+	if err := redirected.Run(); redirected.ProcessState.ExitCode() != 4 {
+		t.Errorf("got %v for an output among the inputs, want the exit code 4", err)
+	}
+	agenttest.Must(t, agenttest.ContainsAll(refusal.String(), "--exclude words.csv"))
 }
