@@ -114,10 +114,24 @@ func (w *walk) deleteAll(ctx context.Context, due []bodies.Due) (err error) {
 
 		for len(some) > 0 {
 			n := fitting(some)
-			if err := w.delete(ctx, some[:n]); err != nil {
+			err := w.delete(ctx, some[:n])
+			if errors.Is(err, wire.ErrDiskFull) {
+				err = w.deleteSingly(ctx, some[:n])
+			}
+			if err != nil {
 				return err
 			}
 			some = some[n:]
+		}
+	}
+	return nil
+}
+
+// deleteSingly makes progress on a disk that has no room for a larger transaction.
+func (w *walk) deleteSingly(ctx context.Context, due []bodies.Due) error {
+	for one := range slices.Chunk(due, 1) {
+		if err := w.delete(ctx, one); err != nil {
+			return err
 		}
 	}
 	return nil

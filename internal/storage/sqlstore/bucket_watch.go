@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/bodies"
 )
 
@@ -110,6 +111,11 @@ func (b *Backend) inWatchTx(ctx context.Context, prefix string, f func(context.C
 		defer func() { <-b.watching.turn }()
 	case <-ctx.Done():
 		return contextError(ctx, nil)
+	}
+
+	// Numbering makes rows longer. MariaDB aborts if it has no room to roll that back, and then cannot start.
+	if b.cannotGrow(ctx) {
+		return wire.Errorf(wire.CodeDiskFull, "the database's disk is full, and a watch must write to it: delete objects or free disk space")
 	}
 
 	return b.withRetries(ctx, "watch", func(ctx context.Context) error {

@@ -3,6 +3,7 @@ package sqlstore
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"maps"
 	"slices"
 
@@ -30,7 +31,8 @@ func (b *Backend) deleteAll(ctx context.Context, keys []objects.Key, only map[ob
 		d := &batchDeletion{b: b, keys: rest[:min(len(rest), maxList)], only: only}
 
 		err := d.commit(ctx)
-		if isDamagedPage(err) { // single deletes find the keys that it concerns
+		// Single deletes find the keys that a damaged page concerns. On a full disk, they need less room for their traces.
+		if isDamagedPage(err) || errors.Is(err, wire.ErrDiskFull) {
 			break
 		} else if err != nil {
 			for _, key := range d.keys {

@@ -23,10 +23,11 @@ type Disk struct {
 	WhyFull string
 }
 
-// framedb_room has one row with the bytes that puts may still add as rows and as parts.
+// The first row of framedb_room has the bytes that puts may still add as rows and as parts.
 // SetRoom writes it, and puts subtract from it. measured and refused are the times of the
 // latest SetRoom and of the latest refused put. The table is in memory, so it works on a
 // full disk and costs no sync. Without the table or the row, puts are not limited.
+// In the row with the id 2, for_rows is the free space of the disk.
 const createRoom = "CREATE TABLE IF NOT EXISTS framedb_room (id TINYINT NOT NULL PRIMARY KEY," +
 	" for_rows BIGINT NOT NULL, for_parts BIGINT NOT NULL, measured BIGINT NOT NULL, refused BIGINT NOT NULL) ENGINE = MEMORY"
 
@@ -82,17 +83,29 @@ func (b *Backend) SetRoom(ctx context.Context, disk Disk) (bytes int64, err erro
 		}
 		rows, parts := disk.room(inRows, inParts), disk.room(inParts, inRows)
 		bytes = min(rows, parts)
-		set := "INSERT INTO framedb_room VALUES (1, ?, ?, " + b.dialect.now + ", 0) ON DUPLICATE KEY UPDATE" +
+		set := "INSERT INTO framedb_room VALUES (1, ?, ?, " + b.dialect.now + ", 0), (2, ?, 0, " + b.dialect.now + ", 0) ON DUPLICATE KEY UPDATE" +
 			" for_rows = VALUES(for_rows), for_parts = VALUES(for_parts), measured = VALUES(measured)"
-		_, err := b.db.ExecContext(ctx, set, rows, parts)
+		_, err := b.db.ExecContext(ctx, set, rows, parts, disk.Free)
 		if noSuchTable(err) {
 			if _, err = b.db.ExecContext(ctx, createRoom); err == nil {
-				_, err = b.db.ExecContext(ctx, set, rows, parts)
+				_, err = b.db.ExecContext(ctx, set, rows, parts, disk.Free)
 			}
 		}
 		return err
 	})
 	return bytes, err
+}
+
+// cannotGrow reports whether the disk is too full for InnoDB to extend a file, which is far below MinFree.
+// It ignores failures of the database, as reserve does.
+func (b *Backend) cannotGrow(ctx context.Context) (isFull bool) {
+	if b.embedded != nil || b.limits.onTiKV {
+		return false
+	}
+
+	query := fmt.Sprintf("SELECT for_rows < %d FROM framedb_room WHERE id = 2 AND measured > %s - 60000", fileSpare, b.dialect.now)
+	b.db.QueryRowContext(ctx, query).Scan(&isFull)
+	return isFull
 }
 
 // room returns what may be added to a table, given the unused bytes in its own file and in
