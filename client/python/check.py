@@ -233,8 +233,9 @@ def test():
 
 
 def bench():
-    """Print the path of a Python that has the peers of bench.py, or of the one that has PyTorch."""
-    requirements = HERE / "models-requirements.txt" if sys.argv[2:] == ["torch"] else BENCH / "bench-requirements.txt"
+    """Print the path of a Python that has the peers of bench.py, or of the one that has PyTorch or s3fs."""
+    name = sys.argv[2] if sys.argv[2:] else "bench"
+    requirements = HERE / "models-requirements.txt" if name == "torch" else BENCH / f"{name}-requirements.txt"
     print(environment(*pythons()[-1], requirements))
     return 0
 

@@ -149,8 +149,11 @@ func compareEpochs(b *bench, name string) {
 }
 
 // torchProgram returns the Python of `make test-models`, because PyTorch is too large to install twice.
-func (b *bench) torchProgram() string {
-	prepare := exec.CommandContext(b.ctx, "python3", filepath.Join(b.pythonDir, "check.py"), "bench", "torch")
+func (b *bench) torchProgram() string { return b.pythonWith("torch") }
+
+// pythonWith returns the Python of a library that has an environment of its own.
+func (b *bench) pythonWith(library string) string {
+	prepare := exec.CommandContext(b.ctx, "python3", filepath.Join(b.pythonDir, "check.py"), "bench", library)
 	prepare.Stderr = os.Stderr
 	return strings.TrimSpace(string(must(prepare.Output())))
 }

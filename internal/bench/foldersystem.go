@@ -177,7 +177,7 @@ func (s *folderSystem) fsspec(call, key string) int {
 		if !s.isPeer() {
 			args = []string{"unix://" + s.agent.socket}
 		}
-		s.python = new(s.startProgram("bench_folders.py", args))
+		s.python = new(s.startProgram(s.pythonWith("s3fs"), "bench_folders.py", args))
 	}
 
 	check(s.python.orders.Encode([]string{call, s.bucket + "/" + strings.TrimSuffix(key, "/")}))

@@ -21,8 +21,8 @@ type storeOrder struct {
 	Client int // which share of the objects is that of the process
 }
 
-func (b *bench) startProgram(script string, args []string) storeProgram {
-	cmd := command(b.pythonProgram(), append([]string{filepath.Join(b.scripts, script)}, args...))
+func (b *bench) startProgram(python, script string, args []string) storeProgram {
+	cmd := command(python, append([]string{filepath.Join(b.scripts, script)}, args...))
 	cmd.Stderr = os.Stderr
 	stdin, stdout := must(cmd.StdinPipe()), must(cmd.StdoutPipe())
 	check(cmd.Start())
@@ -55,7 +55,7 @@ func (b *bench) pythonWay(name string, servers []int, readers int, args ...strin
 
 	way.prepare = func(l objectLoad) func() error {
 		for len(programs) < readers*l.Clients {
-			p := b.startProgram("bench_store.py", args)
+			p := b.startProgram(b.pythonProgram(), "bench_store.py", args)
 			programs, way.programs = append(programs, p), append(way.programs, p.pid)
 		}
 
