@@ -40,6 +40,11 @@ func SwapAll(ctx context.Context, b *Backend, swaps []bodies.SmallSwap) error {
 	if size > int64(b.limits.Row) || b.mustSparePages() {
 		return errNotTogether
 	}
+
+	// The room may have been leased before the disk filled, and MariaDB aborts if it cannot roll a batch back.
+	if b.cannotGrow(ctx) {
+		return b.limits.diskFull(b.whyFull(ctx))
+	}
 	if err := b.reserve(ctx, roomForRows, size, 0); err != nil {
 		return err
 	}

@@ -20,6 +20,24 @@ func TestFoldersOnADiskWithoutFreeBytes(t *testing.T) {
 
 	t.Run("a batch is deleted key by key", func(t *testing.T) { testDeletesWithoutRoom(t, server.Database()) })
 	t.Run("a watch writes nothing", func(t *testing.T) { testWatchWithoutRoom(t, server.Database()) })
+	t.Run("a batch of puts is refused in spite of leased room", func(t *testing.T) { testBatchWithoutRoom(t, server.Database()) })
+}
+
+func testBatchWithoutRoom(t *testing.T, dsn string) {
+	b := open(t, dsn, sqlstore.Config{Bucket: newBucketConfig()})
+	put := func(key objects.Key) error {
+		return sqlstore.SwapAll(t.Context(), b, []bodies.SmallSwap{{Key: key, Data: []byte("x")}})
+	}
+
+	_, err := b.SetRoom(t.Context(), sqlstore.Disk{Free: 1 << 30, MinFree: 256 << 20})
+	wantSuccess(t, err)
+	wantSuccess(t, put("before"))
+
+	_, err = b.SetRoom(t.Context(), sqlstore.Disk{MinFree: 256 << 20})
+	wantSuccess(t, err)
+	if err := put("after"); !errors.Is(err, wire.ErrDiskFull) {
+		t.Errorf("got %v, want a full disk", err)
+	}
 }
 
 func testDeletesWithoutRoom(t *testing.T, dsn string) {
