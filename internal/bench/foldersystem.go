@@ -46,7 +46,7 @@ func (s *folderSystem) isPeer() bool { return s.agent == nil }
 func (b *bench) startFolderPeer() *folderSystem { return &folderSystem{s3System: b.startMinIO()} }
 
 func (b *bench) startFolderBucket(engine wire.Engine) *folderSystem {
-	name, env := "MariaDB", []string(nil)
+	name, env := "MariaDB", []string{withMariaDB}
 	if engine == wire.EngineSQLite {
 		name, env = "SQLite", []string{withoutMariaDB}
 	}

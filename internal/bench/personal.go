@@ -20,6 +20,8 @@ const (
 	fewPictures = 200
 	// withoutMariaDB gives the new buckets of a single agent SQLite.
 	withoutMariaDB = "FRAMEDB_MARIADBD=/nonexistent/mariadbd"
+	// withMariaDB gives them MariaDB.
+	withMariaDB = "FRAMEDB_MARIADBD=/usr/sbin/mariadbd"
 
 	slowSync    = 10 * time.Millisecond
 	syncWriters = 16
@@ -114,6 +116,7 @@ func processOf(program string) int {
 func (b *bench) newEngineAgents() (sqlite, mariadb *agent) {
 	sqlite, mariadb = b.newAgent(), b.newAgent()
 	sqlite.env = append(sqlite.env, withoutMariaDB)
+	mariadb.env = append(mariadb.env, withMariaDB)
 	return sqlite, mariadb
 }
 

@@ -36,7 +36,7 @@ func (b *bench) startBucket() *s3System {
 }
 
 func (b *bench) startPersistent(name string, spec wire.StorageSpec) *s3System {
-	a, addr := b.startS3Agent()
+	a, addr := b.startS3Agent(withMariaDB)
 	spec.NodeTag = benchTag
 	must(a.api.CreateStorage(b.ctx, wire.CreateStorage{ID: s3Bucket, StorageSpec: spec}, timeout))
 
