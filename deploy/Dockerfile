@@ -1,6 +1,6 @@
 # The programs of `make image` on Debian, for machines that have Docker but no Go.
 #   docker build -f deploy/Dockerfile --build-arg VERSION=v1.2.3 -t framedb:v1.2.3 .
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

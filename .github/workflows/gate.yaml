@@ -25,7 +25,7 @@ jobs:
         persist-credentials: false
     - uses: actions/setup-go@v6
       with:
-        go-version: "1.26" # with its newest patches; go.mod names only the oldest Go that builds FrameDB
+        go-version: "1.27" # with its newest patches; go.mod names only the oldest Go that builds FrameDB
         check-latest: true
     - name: Allow user namespaces, which Chromium, bubblewrap and the tests of a full disk need
       run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0

@@ -18,7 +18,7 @@ jobs:
         persist-credentials: false
     - uses: actions/setup-go@v6
       with:
-        go-version: "1.26"
+        go-version: "1.27"
     - name: Replace the runner's MySQL by MariaDB, which `make setup` would not do
       run: sudo apt-get update -q && sudo apt-get install -q -y --no-install-recommends mariadb-server-core
     - name: Install TiDB

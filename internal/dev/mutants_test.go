@@ -28,7 +28,7 @@ func newMutable(t *testing.T) (checkout, func(args ...string) *exec.Cmd) {
 	}
 
 	c := checkout{t, t.TempDir()}
-	c.write("go.mod", "module m\n\ngo 1.26\n")
+	c.write("go.mod", "module m\n\ngo 1.27\n")
 	c.write("p/old.go", "package p\nfunc old(n int) {\nn++\n}\n")
 	c.git("init", "--initial-branch", "main")
 	c.commit()

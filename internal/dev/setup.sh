@@ -85,7 +85,7 @@ disable_service() {
   "${as_root[@]}" update-rc.d "$1" disable && "${as_root[@]}" service "$1" stop
 }
 
-has go || die "Go is missing: install Go 1.26 or later and run this again"
+has go || die "Go is missing: install Go 1.27 or later and run this again"
 need=()
 if has redis-server; then check_redis "PATH has" "$(redis_version)" || true; else need+=(redis-server); fi
 PATH=$PATH:${SBIN:-/usr/sbin} has mariadbd || need+=(mariadb-server-core) # tests set SBIN to hide it

@@ -201,7 +201,7 @@ func TestGoScriptRunsEachMarkInItsTier(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.write("go.mod", "module m\n\ngo 1.26\n")
+	c.write("go.mod", "module m\n\ngo 1.27\n")
 	c.write("tiertest/tiertest.go", string(marks))
 	c.write("p/p_test.go", strings.Join([]string{
 		`package p; import ("m/tiertest"; "testing")`,

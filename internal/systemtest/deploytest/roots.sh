@@ -42,13 +42,13 @@ make_debian() {
   echo 'deb [trusted=yes] http://172.17.0.1:8000/debs ./' >"$1/etc/apt/sources.list"
 }
 
-# It stands in for golang:1.26, with this machine's Go.
+# It stands in for golang:1.27, with this machine's Go.
 make_golang() {
   bootstrap "$1" bookworm ca-certificates git
   cp -aL "$(go env GOROOT)" "$1/usr/local/go"
 }
 
-# The compiled packages of this checkout, for golang:1.26. Without them, the image's build takes five minutes more.
+# The compiled packages of this checkout, for golang:1.27. Without them, the image's build takes five minutes more.
 make_compiled() {
   local target=$1/root/.cache/go-build source
   source=$(go env GOCACHE)
