@@ -1,6 +1,7 @@
 package process
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -261,16 +262,14 @@ func Programs(server, sentinel string) (redisServer, redisSentinel string, err e
 }
 
 func findProgram(path, name string) (string, error) {
-	if path == "" {
-		found, err := exec.LookPath(name)
-		if err != nil {
-			return "", fmt.Errorf("%s is not in PATH", name)
-		}
-		path = found
-	} else if _, err := exec.LookPath(path); err != nil {
-		return "", fmt.Errorf("%s is not an executable program", path)
+	found, err := exec.LookPath(cmp.Or(path, name))
+	switch {
+	case err == nil:
+		return filepath.Abs(found)
+	case path == "":
+		return "", fmt.Errorf("%s is not in PATH", name)
 	}
-	return filepath.Abs(path)
+	return "", fmt.Errorf("%s is not an executable program", path)
 }
 
 // checkVersion runs `redis-server --version`, which says "Redis server

@@ -71,6 +71,11 @@ func TestMissingRedisIsReported(t *testing.T) {
 	}
 }
 
+func TestProgramsMayBeNamedWithoutAPath(t *testing.T) {
+	fx := newFixture(t, func(c *process.Config) { c.RedisServer, c.RedisSentinel = "redis-server", "redis-server" })
+	fx.create("alpha", specWithoutFailover(1))
+}
+
 func TestSentinelRunsFromRedisServerBinary(t *testing.T) {
 	server, err := exec.LookPath("redis-server")
 	if err != nil {
