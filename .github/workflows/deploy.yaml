@@ -23,6 +23,9 @@ jobs:
     - uses: actions/setup-go@v6
       with:
         go-version: "1.27"
+    - uses: actions/setup-python@v6
+      with:
+        python-version-file: .python-version
     - name: Replace the runner's MySQL by MariaDB, which the package would not do
       run: sudo apt-get update -q && sudo apt-get install -q -y --no-install-recommends mariadb-server-core
     - run: make test-deploy ENGINES=${{ matrix.engine }}

@@ -27,6 +27,15 @@ jobs:
       with:
         go-version: "1.27" # with its newest patches; go.mod names only the oldest Go that builds FrameDB
         check-latest: true
+    - uses: actions/setup-python@v6
+      with:
+        python-version: "3.15" # for `check.py test next`; the next step puts its Python before this one
+    - uses: actions/setup-python@v6
+      with:
+        python-version-file: .python-version
+    - uses: actions/setup-node@v6
+      with:
+        node-version: "26"
     - name: Allow user namespaces, which Chromium, bubblewrap and the tests of a full disk need
       run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
     - name: Replace the runner's MySQL by MariaDB, which `make setup` would not do

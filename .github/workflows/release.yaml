@@ -17,6 +17,9 @@ jobs:
       with:
         go-version: "1.27" # with its newest patches; go.mod names only the oldest Go that builds FrameDB
         check-latest: true
+    - uses: actions/setup-python@v6
+      with:
+        python-version-file: .python-version
     - name: Allow user namespaces, which buildah needs
       run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
     - run: make release

@@ -2,13 +2,13 @@
 """Lint, test and measure the Python package, as `make lint`, `make test` and `make bench` do.
 
 It makes its own virtual environments in the user's cache directory, where all clones share them. The tests run with
-the oldest or the newest Python that is installed, from 3.10 on, and not again while none of their inputs has changed.
+the Python that .python-version names, and not again while none of their inputs has changed.
 
-    test quick     the newest Python and libraries, without the tests that are marked as slow
+    test quick     the newest libraries, without the tests that are marked as slow
     test store     the same, with only the files of STORE_TESTS
-    test slow      the newest Python and libraries, with only the slow tests
+    test slow      the newest libraries, with only the slow tests
     test newest    the same, with all tests
-    test oldest    the oldest Python, with the lowest versions that pyproject.toml allows
+    test next      all tests, with the Python release after that of .python-version
 """
 
 import contextlib
@@ -22,6 +22,7 @@ import shutil
 import subprocess
 import sys
 import time
+import tomllib
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
@@ -31,7 +32,8 @@ CACHE = ROOT / ".cache" / "python"
 ENVIRONMENTS = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "framedb-python"
 REQUIREMENTS = HERE / "tests" / "requirements.txt"
 PROGRAMS = ("redis-server", "redis-sentinel", "mariadbd", "mysqld", "ffmpeg", "ffprobe")  # that the tests start
-OLDEST = (3, 10)
+RELEASE = tuple(map(int, (ROOT / ".python-version").read_text().split(".")))
+NEXT_RELEASE = (RELEASE[0], RELEASE[1] + 1)  # users have it before all libraries of the tests and benchmarks do
 TEST_TIMEOUT = 900  # seconds for one test
 MODEL_TIMEOUT = 1800  # seconds after which a test with a real model prints its stacks
 WEEK = 7 * 24 * 3600
@@ -64,39 +66,35 @@ STORE_TESTS = (
     "tests/test_replicas.py",
 )
 QUICK = ["-m", "not slow"]
-TIERS = {"store": [*QUICK, *STORE_TESTS], "quick": QUICK, "slow": ["-m", "slow"], "newest": [], "oldest": []}
+TIERS = {"store": [*QUICK, *STORE_TESTS], "quick": QUICK, "slow": ["-m", "slow"], "newest": [], "next": []}
 USAGE = (
     "usage: check.py bench [torch] | libraries | lint | models | page FILE [COMMAND] | python"
-    " | test store|quick|slow|newest|oldest [pytest's arguments]"
+    " | test store|quick|slow|newest|next [pytest's arguments]"
 )
 
 
-def pythons():
-    """Return the oldest and the newest Python that can be used, with their versions."""
+def find_python(release=RELEASE):
+    """Return the full version and the path of a release, such as (3, 14), or else of this Python if it is newer."""
+    name = "{}.{}".format(*release)
     directories = [Path(p) for p in os.environ.get("PATH", "").split(os.pathsep) if p]
     directories += sorted(Path.home().glob(".pyenv/versions/*/bin"))
-    query = "import ensurepip, sys; print(sys.version.split()[0], *sys.version_info[:2], sys.executable)"
-    found = {}
-    for program in (p for place in directories for p in sorted(place.glob("python3*"))):
-        name = re.fullmatch(r"python3(?:\.(\d+))?", program.name)
-        if not name or (name[1] and ((3, int(name[1])) < OLDEST or (3, int(name[1])) in found)):
-            continue
-        done = subprocess.run([str(program), "-c", query], capture_output=True, text=True)
-        if done.returncode == 0:
-            version, major, minor, executable = done.stdout.strip().split(maxsplit=3)
-            found.setdefault((int(major), int(minor)), (version, os.path.realpath(executable)))
-    usable = sorted(v for v in found if v >= OLDEST)
-    if not usable:
-        sys.exit(
-            "Python is missing: install Python 3.10 or later with its venv module (python3-venv) and run this again"
-        )
-    return [found[v] for v in sorted({usable[0], usable[-1]})]
+    programs = [shutil.which(f"python{name}", path=place) for place in directories]
+    if sys.version_info >= release:
+        programs.append(sys.executable)
+
+    query = "import ensurepip, sys; print(sys.version.split()[0], sys.executable)"
+    for program in filter(None, programs):
+        done = subprocess.run([program, "-c", query], capture_output=True, text=True)
+        if done.returncode == 0:  # a shim of pyenv fails unless its version is selected
+            version, executable = done.stdout.strip().split(maxsplit=1)
+            return version, os.path.realpath(executable)
+    sys.exit(f"python{name} is missing: install Python {name} with its venv module, put it in PATH, and run this again")
 
 
 def extras():
-    """Return what the package's extras require, such as "av>=14.1". Before 3.11, Python cannot read TOML."""
-    section = (HERE / "pyproject.toml").read_text().partition("[project.optional-dependencies]")[2].partition("\n[")[0]
-    return sorted(set(re.findall(r'"([^"]+)"', section)))
+    """Return what the package's extras require, such as "av>=19.2"."""
+    groups = tomllib.loads((HERE / "pyproject.toml").read_text())["project"]["optional-dependencies"]
+    return sorted({requirement for group in groups.values() for requirement in group})
 
 
 def environment(version, program, requirements, packages=()):
@@ -130,23 +128,9 @@ def remove_former_environments():
                 Path(f"{done.parent}.lock").unlink()
 
 
-def newest_environment():
-    """Return the newest Python, with the libraries that pip chooses for a user."""
-    return environment(*pythons()[-1], REQUIREMENTS, extras())
-
-
-def oldest_environment():
-    """Return the oldest Python with the lowest bounds, or None if there is nothing older than the newest to test."""
-    found = pythons()
-    version, program = found[0]
-    if version.startswith("{}.{}.".format(*OLDEST)):
-        return environment(version, program, REQUIREMENTS, [extra.replace(">=", "==") for extra in extras()])
-
-    print("client/python: SKIPPED the lowest versions of the libraries, which need Python {}.{}".format(*OLDEST))
-    if len(found) == 1:
-        print(f"client/python: SKIPPED the tests with an older Python, because there is only {version}")
-        return None
-    return environment(version, program, REQUIREMENTS, extras())
+def newest_environment(release=RELEASE):
+    """Return a Python for the tests, with the libraries that pip chooses for a user."""
+    return environment(*find_python(release), REQUIREMENTS, extras())
 
 
 def git(*arguments):
@@ -194,10 +178,6 @@ def pytest_command(python, tier, arguments):
     # The first limit raises an exception, so that the test's agents are stopped. The second is for one that ignores it.
     command += ["--timeout", str(TEST_TIMEOUT), "-o", f"faulthandler_timeout={TEST_TIMEOUT + 300}"]
     command += ["-o", "faulthandler_exit_on_timeout=true"]
-
-    if tier == "oldest":
-        print("client/python: SKIPPED tests/test_manual.py, which is slow: it runs with the newest Python")
-        command += ["--ignore", "tests/test_manual.py"]
     return command + (arguments or ["-n", "2", "--dist", "loadfile"])
 
 
@@ -206,9 +186,7 @@ def test():
     if len(sys.argv) < 3 or sys.argv[2] not in TIERS:
         sys.exit(USAGE)
     tier, arguments = sys.argv[2], sys.argv[3:]
-    python = oldest_environment() if tier == "oldest" else newest_environment()
-    if not python:
-        return 0
+    python = newest_environment(NEXT_RELEASE if tier == "next" else RELEASE)
 
     passed, report, now = CACHE / f"{tier}-passed", CACHE / f"{tier}.log", state([python])
     is_cached = passed.exists() and passed.read_text() == now and not arguments
@@ -236,26 +214,26 @@ def bench():
     """Print the path of a Python that has the peers of bench.py, or of the one that has PyTorch or s3fs."""
     name = sys.argv[2] if sys.argv[2:] else "bench"
     requirements = HERE / "models-requirements.txt" if name == "torch" else BENCH / f"{name}-requirements.txt"
-    print(environment(*pythons()[-1], requirements))
+    print(environment(*find_python(), requirements))
     return 0
 
 
 def interpreter():
-    """Print the path of the Python that the newest tests run with."""
+    """Print the path of the Python that the tests run with."""
     print(newest_environment())
     return 0
 
 
 def models():
     """Run the examples with their real models. FRAMEDB_TEST_PYTHON may name a Python that has their packages."""
-    python = os.environ.get("FRAMEDB_TEST_PYTHON") or environment(*pythons()[-1], HERE / "models-requirements.txt")
+    python = os.environ.get("FRAMEDB_TEST_PYTHON") or environment(*find_python(), HERE / "models-requirements.txt")
     options = ["-s", "-p", "no:cacheprovider", "-o", f"faulthandler_timeout={MODEL_TIMEOUT}", *sys.argv[2:]]
     return subprocess.run([python, "-m", "pytest", *options, "tests/real_models.py"], cwd=HERE).returncode
 
 
 def libraries():
     """Write through `framedb://` with the current releases of other libraries."""
-    python = environment(*pythons()[-1], HERE / "libraries-requirements.txt")
+    python = environment(*find_python(), HERE / "libraries-requirements.txt")
     command = [python, "-m", "pytest", "-p", "no:cacheprovider", *sys.argv[2:], "tests/real_libraries.py"]
     return subprocess.run(command, cwd=HERE, env={**os.environ, "HF_UPDATE_DOWNLOAD_COUNTS": "0"}).returncode
 
@@ -268,7 +246,7 @@ def page():
 
 def lint():
     """Run ruff on all files, and mypy on the package. Both also check the scripts that choose tests and mutants."""
-    python = environment(*pythons()[-1], HERE / "lint-requirements.txt")
+    python = environment(*find_python(), HERE / "lint-requirements.txt")
     mypy = ["mypy", "--no-error-summary", "--cache-dir", str(CACHE / "mypy")]
     mypy += ["--python-executable", newest_environment()]  # for the types of numpy, OpenCV and Pillow
     dev = ROOT / "internal" / "dev"

@@ -182,7 +182,7 @@ func TestGateRunsEachTier(t *testing.T) {
 	wantOutput(t, recipes("SLOW=", "test", "test-go-store"), false, `test-go-store\+python-store\n`, `test-go\.sh store \| \S+\n`)
 	wantOutput(t, recipes("SLOW=", "test-quick", "test-go"), false, `test-go\+python-quick\n`, `test-go\.sh test `)
 	wantOutput(t, recipes("test-system", "test-go-system"), false, `test-go-system\+python-slow test-sqlite\n`, `test-go\.sh system `)
-	wantOutput(t, recipes("test-wide", "test-go-wide"), false, ` e2e\+`, ` test-go-wide python-oldest\+test-ffmpeg test-minio\n`, `test-go\.sh wide `)
+	wantOutput(t, recipes("test-wide", "test-go-wide"), false, ` e2e\+`, ` test-go-wide python-next\+test-ffmpeg test-minio\n`, `test-go\.sh wide `)
 }
 
 func TestGateAsksForTheRaceDetectorOnlyInQuickTests(t *testing.T) {

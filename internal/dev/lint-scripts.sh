@@ -18,8 +18,8 @@ if select_files '*.lua'; then
 fi
 
 if select_files '*.js'; then
-  tools=.cache/eslint
-  [ -x $tools/node_modules/.bin/eslint ] || npm install --silent --no-save --prefix $tools eslint@9 @eslint/js@9 globals@16
+  tools=.cache/eslint-10
+  [ -x $tools/node_modules/.bin/eslint ] || npm install --silent --no-save --prefix $tools eslint@10 @eslint/js@10 globals@17
   cat >$tools/config.mjs <<'JS'
 import js from "@eslint/js";
 import globals from "globals";

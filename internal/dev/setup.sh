@@ -30,6 +30,7 @@ older() { [ -n "$1" ] && ! printf '%s\n' "$2" "$1" | sort -VC; }
 
 # The versions of the programs in PATH. A build of ffmpeg from git has none.
 redis_version() { redis-server --version | sed -nE 's/.* v=([0-9.]+).*/\1/p'; }
+python_version() { python3 --version | sed -nE 's/^Python ([0-9.]*[0-9]).*/\1/p'; }
 ffmpeg_version() { ffmpeg -version | sed -nE '1s/^ffmpeg version n?([0-9]+\.[0-9.]*[0-9]).*/\1/p'; }
 
 # offered PACKAGE prints the version that apt-get would install.
@@ -45,6 +46,11 @@ mariadb_package() {
 # check_redis WHERE VERSION reports Redis as lacking if that version is too old.
 check_redis() {
   ! older "$2" 7.0 || lacking "$1 Redis $2, and FrameDB needs 7.0 or later. Add Redis's apt repository (https://packages.redis.io/deb) and install redis-server and redis-sentinel from it, or put redis-server of conda-forge first in PATH. Then run this again"
+}
+
+# check_python WHERE VERSION ends the script if that Python is too old. Only the tests and the client need one.
+check_python() {
+  ! older "$2" 3.14 || die "$1 Python $2, and the Python package and the tests need 3.14 or later. Install it with pyenv, uv or conda-forge, put its python3 first in PATH, and run this again"
 }
 
 # check_ffmpeg WHERE VERSION warns and fails if that ffmpeg is too old.
@@ -94,6 +100,7 @@ if ! $only_servers; then
   has redis-sentinel || need+=(redis-sentinel) # the agent can use redis-server instead
   has redis-benchmark || need+=(redis-tools)
   has cc || need+=(gcc libc6-dev) # the race detector links with cgo
+  if has python3; then check_python "PATH has" "$(python_version)"; fi
   python3 -c 'import ensurepip, venv' 2>/dev/null || need+=(python3 python3-venv) # tests of the Python package
 fi
 if has ffmpeg; then check_ffmpeg "PATH has" "$(ffmpeg_version)" || true; else need+=(ffmpeg); fi
@@ -108,6 +115,7 @@ usable=() new_services=()
 for package in "${need[@]}"; do
   case $package in
     redis-*) check_redis "This system's $package is of" "$(offered "$package")" || continue ;;
+    python3) check_python "This system offers" "$(offered python3)" ;;
     ffmpeg) check_ffmpeg "This system offers" "$(offered ffmpeg)" || continue ;;
   esac
   usable+=("$package")

@@ -168,6 +168,20 @@ func TestSetupTurnsOffOnlyTheServicesThatItInstalled(t *testing.T) {
 	})
 }
 
+func TestSetupNamesAnOldPythonOnlyForTests(t *testing.T) {
+	m := newMachine(t, "python3", nil)
+	m.programs["apt-cache"] = "echo '  Candidate: 3.11.2-1+b1'"
+	wantOutput(t, m.script(t, "./setup.sh"), true, "This system offers Python 3.11.2, and .* need 3.14 or later")
+
+	m.programs["python3"] = "echo Python 3.9.18"
+	wantOutput(t, m.script(t, "./setup.sh"), true, "PATH has Python 3.9.18, and .* need 3.14 or later")
+	wantOutput(t, m.script(t, "./setup.sh", "servers"), false)
+
+	m.programs["python3"] = "echo Python 3.15.1"
+	wantOutput(t, m.script(t, "./setup.sh"), false)
+	m.wantCalls(t, aptUpdate)
+}
+
 func TestSetupOfServersOmitsTheToolsOfTests(t *testing.T) {
 	m := newMachine(t, "redis-sentinel redis-benchmark cc python3 ffmpeg", nil)
 	wantOutput(t, m.script(t, "./setup.sh", "servers"), false)

@@ -46,8 +46,8 @@ test-system: browser ## Run the slow tests of Go and Python, the other system te
 # Kubernetes' probes time out beside other tests, so only builds run beside it.
 # The models with the race detector keep two cores busy, so they run alone too.
 .PHONY: test-wide
-test-wide: browser sandbox ## Run what the gate leaves out: all tests on Kubernetes, all slow Go tests with the race detector, the older releases, the oldest Python, the newest ffmpeg and MinIO (as e2e)
-	@KEEP_GOING=1 internal/dev/parts.sh python-agent e2e+idle:releases test-go-wide python-oldest+test-ffmpeg test-minio
+test-wide: browser sandbox ## Run what the gate leaves out: all tests on Kubernetes, all slow Go tests with the race detector, the older releases, the next Python, the newest ffmpeg and MinIO (as e2e)
+	@KEEP_GOING=1 internal/dev/parts.sh python-agent e2e+idle:releases test-go-wide python-next+test-ffmpeg test-minio
 
 .PHONY: test-sqlite
 test-sqlite: setup ## Run the suites of objects, buckets, links, jobs and backups again, on SQLite
@@ -135,13 +135,13 @@ test-replicated: setup ## Run the long scenarios of three copies and of moves (s
 	go test -count 1 -timeout 60m -v -parallel 1 -tags replicated ./internal/systemtest/copies
 
 .PHONY: python
-python: setup python-agent ## Test the Python package alone, with the oldest and the newest Python that there are
+python: setup python-agent ## Test the Python package alone, with the Python of .python-version
 	@internal/dev/require.sh rclone rclone
-	@internal/dev/parts.sh python-newest+python-oldest
+	@internal/dev/parts.sh python-newest
 
 # They install nothing with apt-get, because they run beside Go's tests, and only one apt-get can run at a time.
-.PHONY: python-store python-quick python-slow python-newest python-oldest
-python-store python-quick python-slow python-newest python-oldest: python-%:
+.PHONY: python-store python-quick python-slow python-newest python-next
+python-store python-quick python-slow python-newest python-next: python-%:
 	@python3 client/python/check.py test $*
 
 # `make test` builds it first, because the releases that Go's tests build need the same dependencies.

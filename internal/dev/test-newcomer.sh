@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# test-newcomer.sh WHEEL installs a wheel as an ordinary user of a minimal Debian, which has Python and nothing of
+# test-newcomer.sh WHEEL installs a wheel as an ordinary user of a minimal Debian, which has this machine's Python and nothing of
 # FrameDB. It runs the manual's jobs, ends all processes as a power cut does, and runs the jobs again. A second
 # user of that machine must not reach the first one's files. It needs root, for debootstrap and chroot.
 set -euo pipefail
 [ $# = 1 ] || { echo "usage: test-newcomer.sh WHEEL" >&2; exit 2; }
-[ "$(id -u)" = 0 ] || exec sudo --preserve-env=SSL_CERT_FILE,PIP_INDEX_URL "$0" "$@"
+[ "$(id -u)" = 0 ] || exec sudo --preserve-env=SSL_CERT_FILE,PIP_INDEX_URL env "PATH=$PATH" "$0" "$@"
 wheel=$(realpath "$1")
 cd "$(dirname "$0")/../.."
 PATH=$PATH:/usr/sbin
@@ -14,7 +14,7 @@ if [ ! -d "$debian" ]; then
   internal/dev/require.sh debootstrap debootstrap
   rm -rf "$debian.new"
   internal/dev/step.sh debootstrap "Installing a minimal Debian" \
-    debootstrap --variant=minbase --include=python3,python3-venv,ca-certificates bookworm "$debian.new"
+    debootstrap --variant=minbase --include=ca-certificates bookworm "$debian.new"
   mv "$debian.new" "$debian"
 fi
 
@@ -22,6 +22,7 @@ root=$(mktemp -d)
 trap 'rm -rf --one-file-system "$root"' EXIT
 cp -a "$debian/." "$root"
 chmod 755 "$root"
+internal/dev/copy-python.sh "$root/usr/local"
 
 # pip needs this machine's way to its index.
 cp -L /etc/resolv.conf /etc/hosts "$root/etc"
@@ -36,7 +37,7 @@ chmod 755 "$root"/home/*
 # boot runs its standard input as root. All processes are killed when that ends, and all mounts vanish.
 boot() {
   unshare --mount --pid --fork --kill-child --mount-proc="$root/proc" \
-    chroot "$root" env -i PATH=/usr/sbin:/usr/bin LANG=C.UTF-8 PIP_CERT=/etc/ssl/certs/ca-certificates.crt \
+    chroot "$root" env -i PATH=/usr/local/bin:/usr/sbin:/usr/bin LANG=C.UTF-8 PIP_CERT=/etc/ssl/certs/ca-certificates.crt \
     ${PIP_INDEX_URL:+"PIP_INDEX_URL=$PIP_INDEX_URL"} bash -euo pipefail
 }
 

@@ -121,7 +121,7 @@ def matches_json(shown: Any, got: Any, name: str = "") -> bool:
     if isinstance(shown, dict):
         return all(key in got and matches_json(value, got[key], key) for key, value in shown.items())
     if isinstance(shown, list):
-        return len(shown) == len(got) and all(map(matches_json, shown, got))
+        return len(shown) == len(got) and all(map(matches_json, shown, got, strict=True))
     if isinstance(shown, str):
         return Step("", shown).accepts(0, got)
     return bool(got > 0 if name.lower().endswith("port") else got == shown)

@@ -10,7 +10,7 @@ import subprocess
 import threading
 import time
 from collections.abc import Iterator
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
@@ -125,7 +125,7 @@ class _Handler(BaseHTTPRequestHandler):
         action = parse_qs(self.rfile.read(int(self.headers["Content-Length"])).decode())["Action"][0]
         issued = self.server.lake.issue()
         end = self.server.ends[issued["SessionToken"]] = time.time() + self.server.life
-        issued["Expiration"] = datetime.fromtimestamp(end, timezone.utc).isoformat()
+        issued["Expiration"] = datetime.fromtimestamp(end, UTC).isoformat()
 
         text = "".join(f"<{name}>{value}</{name}>" for name, value in issued.items())
         for element in ("Credentials", f"{action}Result", f"{action}Response"):

@@ -26,7 +26,7 @@ def keys(frames: list[framedb.Frame]) -> list[str]:
 
 def test_frame_exposes_its_fields(db: framedb.FrameDB, source: str, group: str) -> None:
     with framedb.consume(source, group=group) as frames:
-        taken = datetime.datetime(2026, 1, 2, 3, 4, 5, 678000, datetime.timezone.utc)
+        taken = datetime.datetime(2026, 1, 2, 3, 4, 5, 678000, datetime.UTC)
         key = db.put(source, {"64x48": bytes(64 * 48 * 3)}, time=taken, format="bgr24", meta={"boxes": [[1, 2]]})
         (frame,) = frames.take(timeout=60)
         assert (frame.source, frame.key, frame.size, frame.format) == (source, key, "64x48", "bgr24")

@@ -18,7 +18,6 @@ from typing import Any
 import fsspec
 import pytest
 from agents import write_entry_points
-from fsspec.implementations.local import LocalFileSystem
 from fsspec.tests import abstract
 from jobs import BUCKET
 
@@ -53,11 +52,6 @@ class Fixtures(abstract.AbstractFixtures):
     @pytest.fixture
     def fs_join(self) -> Any:
         return posixpath.join
-
-    @pytest.fixture
-    def local_fs(self) -> LocalFileSystem:
-        """In older versions of fsspec, this fixture has a form that pytest refuses."""
-        return LocalFileSystem(auto_mkdir=True)
 
     @pytest.fixture
     def supports_empty_directories(self) -> bool:

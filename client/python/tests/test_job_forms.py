@@ -107,7 +107,7 @@ def test_results_come_back_as_they_were_returned(folder: Folder) -> None:
         (bytearray(b"a"), b"a"),
         (datetime.date(2026, 1, 2), "2026-01-02"),
         (
-            [Found(Kind.CAT, datetime.datetime(2026, 1, 2, tzinfo=datetime.timezone.utc), VECTOR)],
+            [Found(Kind.CAT, datetime.datetime(2026, 1, 2, tzinfo=datetime.UTC), VECTOR)],
             [{"kind": "cat", "seen": "2026-01-02T00:00:00+00:00", "vector": VECTOR}],
         ),
         (Page(day=datetime.date(2026, 1, 2), extra=VECTOR), {"day": "2026-01-02", "extra": VECTOR}),

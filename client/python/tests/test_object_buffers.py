@@ -5,6 +5,7 @@ from __future__ import annotations
 import array
 import asyncio
 import ctypes
+import errno
 import io
 import json
 import os
@@ -20,7 +21,6 @@ from agents import descriptors
 from jobs import BUCKET, Folder
 
 import framedb
-from framedb._storage import mapping
 
 DATA = random.Random(4).randbytes(2_400_000)
 SIZES = [0, 1000, len(DATA)]
@@ -152,11 +152,12 @@ def test_views_keep_no_descriptor_and_unmap_with_their_last_user(bucket: framedb
     assert mapped_files() == mappings
 
 
-def test_view_is_a_copy_without_the_c_library(
-    bucket: framedb.Objects, prefix: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(mapping, "load_libc", lambda: None)
+def test_view_is_a_copy_if_mapping_fails(bucket: framedb.Objects, prefix: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    def refuse(*arguments: object, **options: object) -> None:
+        raise OSError(errno.ENOMEM, "Cannot allocate memory")
+
     bucket.put(prefix + "a", DATA)
+    monkeypatch.setattr("mmap.mmap", refuse)
     assert bucket.view(prefix + "a").obj == DATA
 
 

@@ -23,8 +23,6 @@ from samples import BGR, BGRA, DEEP, FILES, GRAY, SAMPLES, Sample, exif, saved, 
 import framedb
 
 LIBRARIES = {"opencv": "PIL.Image", "pillow": "cv2"}  # and the module that is not installed then
-# The samples that OpenCV cannot read in the oldest version that the package allows.
-NEED_PILLOW = ("gif", "animated webp") if tuple(map(int, cv2.__version__.split(".")[:2])) < (4, 11) else ()
 
 
 @contextlib.contextmanager
@@ -61,10 +59,6 @@ def check(frame: framedb.FrameData, name: str, sample: Sample) -> None:
         results = []
         for library in LIBRARIES:
             with only_library(library):
-                if library == "opencv" and name in NEED_PILLOW:
-                    with pytest.raises(framedb.InvalidArgumentError, match="pip install pillow"):
-                        frame.numpy(native=native)
-                    continue
                 got = frame.numpy(native=True) if native else frame.numpy()
             assert (got.flags.writeable, got.flags.c_contiguous) == (True, True), (library, native)
             assert difference(got, want) <= sample.error, (library, native)

@@ -4,7 +4,7 @@ import subprocess
 import threading
 import time
 from collections.abc import Iterable, Iterator
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 
 import av
@@ -134,7 +134,7 @@ def berlin() -> Iterator[None]:
     """It is ten o'clock there, on the day on which the clocks were set back."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3")
-        patch.setattr(time, "time", datetime(2026, 10, 25, 9, tzinfo=timezone.utc).timestamp)
+        patch.setattr(time, "time", datetime(2026, 10, 25, 9, tzinfo=UTC).timestamp)
         time.tzset()
         yield
     time.tzset()
@@ -187,7 +187,7 @@ def test_clip_blames_its_period_for_a_change_within_a_middle_segment(
 
     for second in (0, 1, 30, 31, 32, 60, 61, 90):
         db.put("lane", np.zeros((32, 32, 3), np.uint8), time=start + second, format="png" if second == 31 else "jpeg")
-    change = f'to frames "png" at {datetime.fromtimestamp(start + 31, timezone.utc):%Y-%m-%dT%H:%M:%S}'
+    change = f'to frames "png" at {datetime.fromtimestamp(start + 31, UTC):%Y-%m-%dT%H:%M:%S}'
 
     with pytest.raises(framedb.ConflictError, match=change):
         b"".join(db.recording("lane").mp4(start, start + 61))

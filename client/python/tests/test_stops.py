@@ -6,7 +6,6 @@ import asyncio
 import contextlib
 import subprocess
 import sys
-import threading
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -196,29 +195,6 @@ except ValueError:
     db.put(source, {"1x1": b"x"})
     done = subprocess.run([sys.executable, "-c", PROGRAM + program, source, group], capture_output=True, text=True)
     assert (done.stdout, done.stderr) == ("[2] True\n", "")
-
-
-def test_tracing_keeps_assignments_of_other_threads(db: framedb.FrameDB, source: str) -> None:
-    """Python 3.10 writes a copy of a function's variables back after each call of a trace function."""
-    shared = "old"
-
-    def assign() -> None:
-        nonlocal shared
-        shared = "new"
-
-    def notify(request: object) -> None:
-        (thread := threading.Thread(target=assign)).start()
-        thread.join()
-
-    db.put(source, {"1x1": b"x"})
-    with db.consume(source, last=1) as frames:
-        frames._member.session.notify = notify
-        try:
-            for _ in frames:
-                raise KeyError
-        except KeyError:
-            pass
-        assert shared == "new"
 
 
 def test_release_does_not_count_as_delivery(db: framedb.FrameDB, source: str, group: str) -> None:

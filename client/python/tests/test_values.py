@@ -41,7 +41,7 @@ def test_frame_time_round_trips(db: framedb.FrameDB, writer: framedb.FrameDB, so
             (np.datetime64(WHEN * 10**9 + 250_000_000, "ns"), WHEN + 0.25),
             (np.datetime64("1970-01-02"), 86400),
             (decimal.Decimal("1.5"), 1.5),
-            (datetime.datetime.fromtimestamp(WHEN, datetime.timezone.utc), WHEN),
+            (datetime.datetime.fromtimestamp(WHEN, datetime.UTC), WHEN),
             (1e11 - 1, 1e11 - 1),
             (0, 0),
         ):

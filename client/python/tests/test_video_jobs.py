@@ -11,7 +11,7 @@ import json
 import threading
 import time
 from collections.abc import Iterator
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
@@ -188,7 +188,7 @@ def test_video_job_says_how_to_get_pyav(folder: Folder) -> None:
 
 
 def iso(when: float) -> str:
-    return datetime.fromtimestamp(when, timezone.utc).isoformat().replace("+00:00", "Z")
+    return datetime.fromtimestamp(when, UTC).isoformat().replace("+00:00", "Z")
 
 
 def record(folder: Folder, camera: str, video: Path, start: int, rotate: int | None = 0) -> list[str]:
@@ -205,7 +205,7 @@ def record(folder: Folder, camera: str, video: Path, start: int, rotate: int | N
         meta = {"start": iso(begin), "end": iso(start + frames / 25), "frames": len(stamps), "pts": min(stamps) % WRAP}
         meta |= {"node": "n1", "connection": "c", "sequence": sequence}
         meta |= {} if rotate is None else {"rotate": rotate}
-        name = datetime.fromtimestamp(begin, timezone.utc).strftime("%Y-%m-%d/%H/%M-%S.%f")[:-3]
+        name = datetime.fromtimestamp(begin, UTC).strftime("%Y-%m-%d/%H/%M-%S.%f")[:-3]
         keys.append(f"recordings/{camera}/{name}.ts")
         folder.objects.put(keys[-1], path.read_bytes(), meta=meta, ttl=3600)
     return keys
@@ -233,7 +233,7 @@ def test_recording_job_fills_all_but_the_damaged_images(db: framedb.FrameDB, fol
             data += len(text).to_bytes(4, "big") + len(image).to_bytes(4, "big") + text + image
 
         begin = start + first // 10
-        key = f"recordings/{name}/{datetime.fromtimestamp(begin, timezone.utc):%Y-%m-%d/%H/%M-%S}.000.frames"
+        key = f"recordings/{name}/{datetime.fromtimestamp(begin, UTC):%Y-%m-%d/%H/%M-%S}.000.frames"
         folder.objects.put(key, data, meta={"start": iso(begin), "end": iso(begin + 10), "frames": 100})
 
     job, calls = db.recording(name).job(name, fps=0), []
@@ -418,7 +418,7 @@ def test_recording_job_reads_recorded_frames(db: framedb.FrameDB, folder: Folder
         text = json.dumps(head).encode()
         data += len(text).to_bytes(4, "big") + (6).to_bytes(4, "big") + text + bytes([n] * 6)
 
-    key = f"recordings/{folder.name}/{datetime.fromtimestamp(start, timezone.utc):%Y-%m-%d/%H/%M-%S}.000"
+    key = f"recordings/{folder.name}/{datetime.fromtimestamp(start, UTC):%Y-%m-%d/%H/%M-%S}.000"
     meta = {"start": iso(start), "end": iso(start + 2), "frames": 5}
     folder.objects.put(key + ".frames", data, meta=meta)
     folder.objects.put(key + ".jsonl", b"a stage's", meta=meta)

@@ -49,7 +49,7 @@ test_compose() {
 
   local path=/usr/local/bin:/usr/sbin:/usr/bin
   stand_in debian:12-slim "PATH=$path" -C /cache/debian .
-  stand_in python:3.13-slim "PATH=$path" -C /cache/python .
+  stand_in python:3.14-slim "PATH=$path" -C /cache/python .
   stand_in golang:1.27 "PATH=/usr/local/go/bin:$path GOPATH=/go GOPROXY=http://172.17.0.1:8000/modules" \
     -C /cache/golang . -C /cache/compiled ./root/.cache
 

@@ -30,7 +30,7 @@ make_host() {
 
 # A server that boots with systemd, and installs from the folder "debs".
 make_server() {
-  bootstrap "$1" bookworm systemd systemd-sysv dbus sudo iproute2 procps python3 python3-numpy
+  bootstrap "$1" bookworm systemd systemd-sysv dbus sudo iproute2 procps
   echo 'deb [trusted=yes] file:/debs ./' >"$1/etc/apt/sources.list"
 }
 
@@ -62,15 +62,15 @@ make_compiled() {
   rm "$1/packages" "$1/sums"
 }
 
-# It stands in for python:3.13-slim, and installs from the folder "wheels".
+# It stands in for python:3.14-slim, with this machine's Python, and installs from the folder "wheels".
 make_python() {
-  bootstrap "$1" trixie python3-pip python-is-python3
-  rm "$1"/usr/lib/python3*/EXTERNALLY-MANAGED
+  bootstrap "$1" trixie
+  internal/dev/copy-python.sh "$1/usr/local"
   printf '[global]\nno-index = true\ntrusted-host = 172.17.0.1\nfind-links = http://172.17.0.1:8000/wheels/\n' >"$1/etc/pip.conf"
 }
 
 make_wheels() {
-  python3 -m pip download --quiet --disable-pip-version-check --python-version 3.13 --only-binary :all: --dest "$1" \
+  python3 -m pip download --quiet --disable-pip-version-check --only-binary :all: --dest "$1" \
     hatchling numpy opencv-python-headless pillow pillow-heif
 }
 
@@ -112,6 +112,8 @@ CONFIG
 [ $# -gt 0 ] || set -- host server debian golang compiled python wheels debs
 mkdir -p "$cache"
 grep -qsxF "${wanted[*]}" "$cache/debs/wanted" || rm -rf --one-file-system "$cache/debs"
+python=$(python3 -c 'import sys; print("python%d.%d" % sys.version_info[:2])')
+[ -e "$cache/python/usr/local/bin/$python" ] || rm -rf --one-file-system "$cache"/{python,wheels}
 for part; do
   [ ! -e "$cache/$part" ] || continue
 

@@ -29,6 +29,8 @@ cp -a "$release" "$work/release"
 git clone --quiet --depth 1 "file://$PWD" "$work/checkout"
 "$step" deploy-package "Building the package" internal/systemtest/deploytest/package.sh "$work/checkout" "$(deploy/version.sh)" "$work"
 "$step" deploy-test "Building the tests" go test -c -vet=off -tags deploy -o "$work/test" ./internal/systemtest/deploytest
+internal/dev/copy-python.sh "$work/python"
+(umask 022 && "$work/python/bin/pip" install --quiet --disable-pip-version-check numpy)
 
 internal/dev/require.sh lintian lintian
 "$step" deploy-lintian "Checking the package with lintian" lintian --allow-root --fail-on error "$work/framedb.deb"

@@ -97,7 +97,7 @@ func TestSystemdFollowsTheManual(t *testing.T) {
 	user.run(user.blocks("operations/servers.md", "One server")[1]+"framedb bucket list", "archive")
 
 	d.run("framedb token create nobody --role admin >/srv/framedb-deploytest/token")
-	d.runProgram("cd /; "+asNobody+"env FRAMEDB_TOKEN_FILE=/srv/framedb-deploytest/token PYTHONPATH="+*files+"/checkout/client/python/src python3 -B", "as-nobody")
+	d.runProgram("cd /; "+asNobody+"env FRAMEDB_TOKEN_FILE=/srv/framedb-deploytest/token PYTHONPATH="+*files+"/checkout/client/python/src "+*files+"/python/bin/python3 -B", "as-nobody")
 	d.run("framedb status --check")
 
 	d.wantSame(redisServers, "systemctl restart framedb")

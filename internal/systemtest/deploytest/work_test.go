@@ -13,7 +13,7 @@ func (s *shell) startCamera(host string) string {
 	video, address := s.t.TempDir()+"/street.mp4", net.JoinHostPort(host, "8090")
 	s.run("ffmpeg -v error -f lavfi -i testsrc2=s=640x360:r=5 -t 2 -c:v libx264 -preset ultrafast -g 5 -pix_fmt yuv420p " + video)
 
-	camera := s.command("exec python3 " + *files + "/checkout/client/python/examples/fake_camera.py " + video + " " + address)
+	camera := s.command("exec " + *files + "/python/bin/python3 " + *files + "/checkout/client/python/examples/fake_camera.py " + video + " " + address)
 	camera.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := camera.Start(); err != nil {
 		s.t.Fatal(err)

@@ -97,7 +97,7 @@ func (p *project) run(env []string, name string, args ...string) string {
 }
 
 func (p *project) runProgram(env ...string) string {
-	return p.run(env, "/usr/bin/python3", "-uBc", p.program)
+	return p.run(env, filepath.Join(os.Getenv("E2E_PACKAGES"), "python/bin/python3"), "-uBc", p.program)
 }
 
 // expect compares the lines that begin with a word, in any order.

@@ -29,7 +29,7 @@ GOFLAGS=$(<../../../deploy/goflags)
 export GOFLAGS GOWORK=off CGO_ENABLED=0
 ../../../deploy/image.sh e2e localhost/framedb:e2e "$work" >&2
 go test -c -vet=off -tags "e2e${E2E_SLOW:+,slow}${E2E_CHART:+,chart}" -o "$work/e2e.test" .
-./worker.sh "$work" >&2 || fail "the workers of jobs need Debian's Python with python3-venv"
+./worker.sh "$work" >&2 || fail "the workers of jobs need Python from conda-forge, with NumPy and Pillow"
 
 export KUBELAB_IMAGES="$work/framedb.tar $work/worker.tar" KUBELAB_GRACE=${KUBELAB_GRACE:-10s} KUBELAB_EVICT_AFTER=${KUBELAB_EVICT_AFTER:-20} KUBELAB_HOSTPATH=1
 export E2E_BINARY="$work/framedb" E2E_PACKAGES="$work/packages"

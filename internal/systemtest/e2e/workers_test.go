@@ -31,7 +31,7 @@ metadata: {name: %[1]s, namespace: workers}
 spec: {accessModes: [ReadOnlyMany], storageClassName: "", resources: {requests: {storage: 1Mi}}}
 ---`
 
-// workerOverlay gives the pods of an example this machine's Python, which a user's image would have.
+// workerOverlay gives the pods of an example Python and the client, which a user's image would have.
 const workerOverlay = `
 resources: [example.yaml]
 patches:

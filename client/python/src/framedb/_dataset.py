@@ -102,7 +102,7 @@ class ObjectDataset:
         client = self._objects._client
         try:
             links = run_work(client, path("buckets", bucket, "scan"), {"folder": prefix}, lambda _: None)
-        except (NotFoundError, InvalidArgumentError):  # it has no link, or is not a bucket
+        except NotFoundError, InvalidArgumentError:  # it has no link, or is not a bucket
             return
         except PermissionDeniedError:  # a reader may not ask for a scan, but a sample makes one
             with contextlib.suppress(ConflictError, InvalidArgumentError, NotFoundError, PermissionDeniedError):
@@ -129,7 +129,7 @@ class ObjectDataset:
         key = f"results/{name}.json"
         try:
             fields = json.loads(self._objects.get(key)) if self._objects.stat(key).size <= _LONGEST_DEFINITION else None
-        except (NotFoundError, ValueError):
+        except NotFoundError, ValueError:
             return False
         return isinstance(fields, dict) and str(fields.get("format")).startswith("framedb-job-")
 
@@ -175,7 +175,7 @@ class ObjectDataset:
     def _read(self, indices: Iterable[int]) -> list[Any]:
         positions = [self._position(index) for index in indices]
         keys = [self._keys[position].decode() for position in positions]
-        return list(map(self._item, positions, keys, self._objects.get_many(keys)))
+        return list(map(self._item, positions, keys, self._objects.get_many(keys), strict=True))
 
     def _item(self, position: int, key: str, data: bytes | Error) -> Any:
         if isinstance(data, Error):
@@ -207,6 +207,6 @@ def _matches(name: str, patterns: Sequence[str]) -> bool:
     for pattern in patterns:
         wanted = pattern.split("/")
         given = parts if len(wanted) > 1 else parts[-1:]
-        if len(given) == len(wanted) and all(map(fnmatchcase, given, wanted)):
+        if len(given) == len(wanted) and all(map(fnmatchcase, given, wanted, strict=True)):
             return True
     return not patterns

@@ -8,7 +8,7 @@ from typing import Any
 
 HUGE_PAGE = 2 << 20
 PROT_NONE = 0
-MAP_FIXED, _MADV_COLLAPSE = 0x10, 25  # of Linux
+_MAP_FIXED, _MADV_COLLAPSE = 0x10, 25  # of Linux
 
 
 @functools.cache
@@ -26,7 +26,7 @@ def load_libc() -> Any:
         libc.memcpy.argtypes = [pointer, pointer, size]
         libc.mmap.restype = libc.mremap.restype = ctypes.c_long
         return libc if ctypes.pythonapi.PyObject_GetBuffer else None
-    except (ImportError, AttributeError, OSError):
+    except ImportError, AttributeError, OSError:
         return None
 
 
@@ -53,6 +53,6 @@ def use_huge_pages(file: int, offset: int, length: int) -> None:
     if reserved == -1:
         return
     aligned = reserved + -reserved % HUGE_PAGE
-    if libc.mmap(aligned, length, mmap.PROT_READ, mmap.MAP_SHARED | MAP_FIXED, file, offset) != -1:
+    if libc.mmap(aligned, length, mmap.PROT_READ, mmap.MAP_SHARED | _MAP_FIXED, file, offset) != -1:
         libc.madvise(aligned, length, _MADV_COLLAPSE)
     libc.munmap(reserved, length + HUGE_PAGE)

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from datetime import timedelta
 from functools import partial
-from typing import Any, Generic, TypeAlias, TypeVar
+from typing import Any, TypeVar
 from urllib.parse import urlencode
 
 from ._errors import ConflictError, Error, UnavailableError
@@ -23,10 +23,9 @@ from ._transport.http import Agent
 from ._values import parse_time
 from ._video.period import When, period_query
 
-T = TypeVar("T")
 S = TypeVar("S", bound="_Answer[Any]")
 Item = TypeVar("Item", bound="RecordedFrame | RecordedResult")
-_Opened: TypeAlias = tuple[http.client.HTTPConnection, http.client.HTTPResponse]
+type _Opened = tuple[http.client.HTTPConnection, http.client.HTTPResponse]
 
 _CUT_TIMEOUT = 5  # seconds
 _RESUME_OVERLAP = 20  # seconds: items are not strictly in the order of their times, because segments overlap
@@ -85,7 +84,7 @@ class RecordedResult:
     """The version of the job that has computed it, or "" for a live stage."""
 
 
-class _Answer(Generic[T]):
+class _Answer[T]:
     """An answer that is read once. It is closed at its end, or by `close`."""
 
     start: float
@@ -356,7 +355,7 @@ class Recording:
             connection, response = self._client.current().open("GET", target, None, {}, _CUT_TIMEOUT)
             with contextlib.closing(connection):
                 cut = json.load(response)
-        except (Error, OSError, http.client.HTTPException, ValueError):  # the agent may be gone
+        except Error, OSError, http.client.HTTPException, ValueError:  # the agent may be gone
             return "", ""
         return str(cut["cause"]), str(cut.get("code", ""))
 

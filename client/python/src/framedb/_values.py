@@ -9,7 +9,6 @@ import json
 import math
 import operator
 import re
-import sys
 from collections.abc import Mapping, Sequence
 from datetime import datetime
 from functools import lru_cache
@@ -50,7 +49,7 @@ def _milliseconds(when: Any) -> int | None:
         return None
     try:
         result = round(_seconds(when) * 1000)
-    except (TypeError, ValueError, OverflowError, OSError):
+    except TypeError, ValueError, OverflowError, OSError:
         result = -1
     if not 0 <= result < 10**14:
         raise invalid("time", f"{when!r:.100} is no time from 1970 to 5138: give seconds since 1970, or a datetime")
@@ -177,11 +176,5 @@ def meta_headers(meta: Mapping[str, Any]) -> dict[str, str]:
 
 
 def parse_time(text: str) -> float:
-    """Parse an RFC 3339 time, including the forms that Python 3.10 rejects."""
-    if sys.version_info >= (3, 11):
-        return datetime.fromisoformat(text).timestamp()
-    match = re.fullmatch(r"(\S+?)(\.\d+)?(Z|[-+]\d\d:\d\d)", text)
-    if not match:
-        raise ValueError(f"{text!r} is no time")
-    whole = datetime.fromisoformat(match[1] + ("+00:00" if match[3] == "Z" else match[3]))
-    return whole.timestamp() + float(match[2] or 0)
+    """Parse an RFC 3339 time."""
+    return datetime.fromisoformat(text).timestamp()

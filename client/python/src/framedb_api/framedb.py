@@ -10,7 +10,7 @@ import queue
 import threading
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import fields
-from typing import Any, TypeAlias
+from typing import Any
 
 import framedb
 from framedb._frames.data import Data
@@ -20,7 +20,7 @@ from framedb._frames.frame import count_key, split_key
 
 from .env import Env
 
-FramesCallback: TypeAlias = Callable[..., Any]
+type FramesCallback = Callable[..., Any]
 """Called with (is_not_error, frame_data, frame_keys, **k); frame_data is the error's text after a failure."""
 
 _WAITING = 1024  # capacity of a frames channel; further calls block

@@ -62,7 +62,7 @@ def unpacked_sizes(file: IO[bytes], has_footer: bool) -> Iterator[tuple[int, int
                 filled = (buffer for buffer in batch.structs(_BUFFERS, 16) if _read(file, buffer + 8, "<q"))
                 lengths = (_read(file, body + _read(file, buffer, "<q"), "<q") for buffer in filled)
                 yield message.number(_BODY_LENGTH, "<Q"), sum(max(length, 0) for length in lengths)
-    except (struct.error, OSError, ValueError, OverflowError):
+    except struct.error, OSError, ValueError, OverflowError:
         return
 
 

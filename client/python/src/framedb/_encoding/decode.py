@@ -167,7 +167,7 @@ def _with_pillow(data: memoryview, header: Header | None) -> Any:
         if header and header.maximum > 255 and header.channels > 1:
             return _deep_color_png(pillow, data)
         return from_pillow(pillow.open(io.BytesIO(data)))
-    except (OSError, ValueError, SyntaxError, pillow.DecompressionBombError):
+    except OSError, ValueError, SyntaxError, pillow.DecompressionBombError:
         return None
 
 

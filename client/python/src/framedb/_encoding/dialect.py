@@ -7,9 +7,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
-Header: TypeAlias = bool | int | tuple[str, ...] | None
+type Header = bool | int | tuple[str, ...] | None
 """True for the first row, the number of lines above it, False or the names if there is none, and None to guess."""
 
 _OPTIONS = 'rows={"delimiter": …, "header": …, "quoting": …, "encoding": …}'

@@ -17,7 +17,7 @@ import sys
 import uuid
 import zipfile
 from collections.abc import Iterable, Mapping, Set
-from typing import Any, TypeAlias
+from typing import Any
 
 from .._errors import InvalidArgumentError
 from .._optional import installed, required
@@ -57,7 +57,7 @@ _to_json = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False, allow_nan
 _to_json5 = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False).encode
 _from_json = json.JSONDecoder().raw_decode
 
-Place: TypeAlias = tuple[str | int, ...]  # the keys and indexes that lead to a part of a value
+type Place = tuple[str | int, ...]  # the keys and indexes that lead to a part of a value
 
 
 def is_file(value: Any) -> bool:

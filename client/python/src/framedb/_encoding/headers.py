@@ -40,7 +40,7 @@ def probe(data: bytes | memoryview) -> Header | None:
     header = Header(format)
     try:
         _READERS[format](data, header)
-    except (IndexError, ValueError, struct.error):
+    except IndexError, ValueError, struct.error:
         return Header(format)
     return header if header.width > 0 and header.height > 0 else Header(format)
 

@@ -64,7 +64,7 @@ def parse_row(text: str) -> Any:
         fields, end = _decode(text)
     except json.JSONDecodeError as e:
         raise MalformedError(f"it is not JSON ({e.msg.removesuffix(' at')} at character {e.pos + 1})") from None
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         raise MalformedError("it is nested too deeply, or has a number that is too long") from None
 
     if end < len(text):

@@ -7,12 +7,12 @@ import logging
 import re
 import sys
 from collections.abc import Mapping
-from typing import Any, TypeAlias
+from typing import Any
 from urllib.parse import quote, unquote
 
 from .._errors import InvalidArgumentError
 
-Names: TypeAlias = tuple[Any, ...]
+type Names = tuple[Any, ...]
 
 _log = logging.getLogger("framedb")
 

@@ -11,11 +11,11 @@ import struct
 import zipfile
 import zlib
 from collections.abc import Mapping
-from typing import Any, TypeAlias
+from typing import Any
 
 from .._optional import required
 
-Bytes: TypeAlias = bytes | memoryview
+type Bytes = bytes | memoryview
 
 _NPY_1 = b"\x93NUMPY\1\0"  # the length of the header follows in two bytes
 _LOCAL, _CENTRAL, _END = struct.Struct("<4s5H3L2H"), struct.Struct("<4s6H3L5H2L"), struct.Struct("<4s4H2LH")

@@ -106,7 +106,7 @@ def _with_hidden_alpha(picture: Any, data: memoryview, header: Header | None) ->
             return np.dstack([picture, picture, picture, alpha])
 
         whole = upright(from_pillow(image.convert("RGBA")), header.orientation if header else 1)
-    except (OSError, ValueError, SyntaxError, pillow.DecompressionBombError):
+    except OSError, ValueError, SyntaxError, pillow.DecompressionBombError:
         return picture
 
     if whole.shape[:2] != picture.shape[:2] or whole[:, :, 3].min() == 255:
@@ -160,7 +160,7 @@ def jpeg_image(data: bytes, at_least: int | None) -> Any:
 
         turn = _TURNS.get(header.orientation)
         image = file.transpose(pillow.Transpose[turn]) if turn else _without_file(file)
-    except (OSError, ValueError, SyntaxError):
+    except OSError, ValueError, SyntaxError:
         return None
 
     image.info = {}  # with its EXIF data, a library would turn it again

@@ -70,7 +70,7 @@ class Tiff:
                     values = struct.Struct(f"{self._order}{length}{_CODES[kind]}")
                     place = (field, 0) if values.size <= len(field) else (self._data, self._offset.unpack(field)[0])
                     page[tag] = values.unpack_from(*place)
-        except (struct.error, OverflowError):
+        except struct.error, OverflowError:
             return {}, len(self._data)
         return page, end
 

@@ -12,7 +12,7 @@ import socket
 import threading
 import time
 from collections.abc import Sequence
-from typing import Any, BinaryIO, TypeAlias, cast
+from typing import Any, BinaryIO, cast
 
 from .._errors import InvalidArgumentError, UnavailableError, error_from_json
 from .._transport.http import Agent, NoResponseError
@@ -23,8 +23,8 @@ from .run_ends import RunEnds
 
 _log = logging.getLogger("framedb")
 
-Request: TypeAlias = dict[str, Any]
-Delivered: TypeAlias = list[tuple[dict[str, Any], memoryview]]  # the description and data of each frame
+type Request = dict[str, Any]
+type Delivered = list[tuple[dict[str, Any], memoryview]]  # the description and data of each frame
 
 _MAX_ERROR = 64 << 10  # bytes that are read of a refusal
 _PROTOCOL = "framedb-consume"
@@ -220,7 +220,7 @@ class ConsumerConnection:
                 if not self.is_waiting() and not self.broken and self._is_readable():
                     self._read_line()  # raises at the end of the connection
                     self._unread = max(0, self._unread - 1)
-            except (OSError, ValueError):
+            except OSError, ValueError:
                 self.close()
             finally:
                 self._write_lock.release()

@@ -12,7 +12,7 @@ import time
 import weakref
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from .._encoding.formats import dimensions, expiry_of, needs_record, recorded_format
 from .._encoding.headers import probe
@@ -32,8 +32,6 @@ from .moves import Moves
 from .plan import plan
 from .route import Route
 from .share import FOR_CONSUMERS, FOR_LOCAL_SOURCE, FOR_READERS, Offer, Sharer, Write
-
-T = TypeVar("T")
 
 _log = logging.getLogger("framedb")
 
@@ -509,7 +507,7 @@ class Data:
             self._large_sources.add(source)
         return [values[key] for key in keys]
 
-    def _read_shared(self, source: str, read: Callable[[Memory, Master], T]) -> T | None:
+    def _read_shared[T](self, source: str, read: Callable[[Memory, Master], T]) -> T | None:
         """Ask the shared memory of this machine's agent. Return None if that is unavailable."""
         master, agent, now = self.master(source), self._agent, time.monotonic()
         if not (master and agent and agent.address.socket) or now < self._memory_retry_at:
@@ -562,7 +560,7 @@ def _get_values(keys: list[str], connection: Connection) -> list[bytes | memoryv
     return replies
 
 
-def _fill_missing(keys: list[str], values: list[T | None], read: Callable[[list[str]], list[T | None]]) -> None:
+def _fill_missing[T](keys: list[str], values: list[T | None], read: Callable[[list[str]], list[T | None]]) -> None:
     """Replace each None in `values` by what `read` returns for its key."""
     if missing := [i for i, value in enumerate(values) if value is None]:
         for i, value in zip(missing, read([keys[i] for i in missing]), strict=True):

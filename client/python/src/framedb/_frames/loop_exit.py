@@ -93,13 +93,6 @@ class ExitTracer:
         return True
 
     def __call__(self, frame: FrameType, event: str, arg: Any) -> None:
-        self._handle_event(frame, event, arg)
-        if sys.version_info < (3, 11):
-            # The interpreter now writes its copy of the frame's variables back, which would undo what other threads
-            # have assigned to shared ones meanwhile. Reading f_locals renews the copy, so it must come last.
-            _ = frame.f_locals
-
-    def _handle_event(self, frame: FrameType, event: str, arg: Any) -> None:
         error = arg[1] if event == "exception" else sys.exc_info()[1]
         instruction = _instruction(frame)
         if is_orderly(error):

@@ -10,9 +10,8 @@ from __future__ import annotations
 import functools
 import mmap
 import os
-import sys
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import TypeVar
 
 from .._libc import PROT_NONE, address_of, load_libc
 
@@ -34,13 +33,6 @@ class Pin:
     def __buffer__(self, flags: int) -> memoryview:
         return self._data
 
-    @property
-    def __array_interface__(self) -> dict[str, Any]:
-        import numpy as np
-
-        address = np.frombuffer(self._data, np.uint8).__array_interface__["data"][0]
-        return {"version": 3, "shape": (len(self._data),), "typestr": "|u1", "data": (address, True)}
-
     def view(self) -> memoryview | None:
         """Return a view that refers to this pin, or None if the caller has to copy the frame."""
         if load_libc() is None:
@@ -48,13 +40,7 @@ class Pin:
         _viewed[id(self)] = _Pages(self._data)
         if _forking:  # in another thread, which may have missed these pages
             return None
-        if sys.version_info >= (3, 12):
-            return memoryview(self)
-        try:
-            import numpy as np
-        except ImportError:
-            return None
-        return np.asarray(self).data
+        return memoryview(self)
 
     def __del__(self) -> None:
         self._forget(id(self), None)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import os
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 from .._errors import NotFoundError, error_from_json
 from .._transport.client import Client, path
@@ -49,7 +49,7 @@ def ingest(
 
 def _time(announcement: Announcement) -> str:
     """Return the time in RFC 3339, or "" if there is none."""
-    epoch = datetime(1970, 1, 1, tzinfo=timezone.utc)
+    epoch = datetime(1970, 1, 1, tzinfo=UTC)
     return "" if announcement.time is None else (epoch + timedelta(milliseconds=announcement.time)).isoformat()
 
 

@@ -22,7 +22,7 @@ def decode_response(line: bytes) -> dict[str, Any]:
     text = line.decode(errors="replace")
     try:
         response: dict[str, Any] = json.loads(text)
-    except (RecursionError, ValueError):
+    except RecursionError, ValueError:
         response = json.loads(_quote_meta(text))
         for frame in (f for f in response.get("frames") or () if "meta" in f):
             try:

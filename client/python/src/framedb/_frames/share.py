@@ -19,7 +19,7 @@ import struct
 import time
 import weakref
 from collections.abc import Callable, Mapping
-from typing import NamedTuple, TypeAlias, TypeVar
+from typing import NamedTuple, TypeVar
 
 from .._errors import Error, OutcomeUnknownError
 from .._libc import HUGE_PAGE, use_huge_pages
@@ -45,7 +45,7 @@ _WANTED_TTL = 0.5  # seconds for which the wanted sizes are cached
 # A Write stores a frame in Redis. Its arguments are the descriptor to store instead of the values, if there is one, the
 # values by key that are best sent from the outbox, and a function that gets the frame's mark or 0. It calls that
 # function before it waits for replicas, so that consumers do not wait for them.
-Write: TypeAlias = Callable[[bytes, Mapping[str, FileCopy], Callable[[int], None]], None]
+type Write = Callable[[bytes, Mapping[str, FileCopy], Callable[[int], None]], None]
 
 
 class Offer(NamedTuple):

@@ -9,7 +9,7 @@ import struct
 from collections.abc import Callable, Generator, Iterator
 from copy import deepcopy
 from dataclasses import dataclass
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, BinaryIO
 
@@ -128,7 +128,7 @@ class Segment:
         return cls(match[1], parse_time(item.meta["start"]), parse_time(item.meta["end"]), match[2] == "ts")
 
 
-def read_frames(item: JobItem, fps: float, size: str) -> Generator[JobFrame, None, None]:
+def read_frames(item: JobItem, fps: float, size: str) -> Generator[JobFrame]:
     """Yield the first frame of each 1/fps, or all. The first one after a loss is `restarted`.
 
     Raises DamagedVideoError after the last frame if some are lost, and Error for an object that is no video.
@@ -267,7 +267,7 @@ def _last_group_before(item: JobItem, segment: Segment, first_stamp: int) -> lis
 
 def _segment_before(item: JobItem, segment: Segment, ending: str) -> ObjectInfo | None:
     """Return the segment of a kind that the same connection has recorded before this one."""
-    earliest = datetime.fromtimestamp(segment.start - _LONGEST_SEGMENT, timezone.utc)
+    earliest = datetime.fromtimestamp(segment.start - _LONGEST_SEGMENT, UTC)
     prefix = f"recordings/{segment.camera}/"
     query = {"prefix": prefix, "after": prefix + earliest.strftime("%Y-%m-%d/%H/%M")}
 

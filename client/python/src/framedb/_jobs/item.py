@@ -38,7 +38,7 @@ class _WatchedObjects(Objects):
             self.error = e
             raise
 
-    def _stream(self, *args: Any, **options: Any) -> Generator[bytes, None, None]:
+    def _stream(self, *args: Any, **options: Any) -> Generator[bytes]:
         try:
             yield from super()._stream(*args, **options)
         except Error as e:

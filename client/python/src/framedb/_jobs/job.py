@@ -12,7 +12,7 @@ import shlex
 import time
 from collections.abc import AsyncIterable, Awaitable, Callable, Generator, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Literal, TypeVar, get_args, overload
+from typing import TYPE_CHECKING, Any, Literal, get_args, overload
 
 from .._errors import ConflictError, Error, NotFoundError, invalid
 from .._transport import temporary
@@ -37,7 +37,6 @@ if TYPE_CHECKING:
     from .readers.result_rows import Result, ResultRows
     from .sync.checkpoint_dir import CheckpointDir
 
-T = TypeVar("T")
 Kind = Literal["image", "video", "audio", "table"]
 
 _log = logging.getLogger("framedb")
@@ -842,12 +841,12 @@ class Job:
             return int(checkpoints.remove()["results"])
         return int(self._request("DELETE", "")["results"])
 
-    def _read_results(self, reading: Reading) -> Generator[tuple[str, str, str, bytes], None, None]:
+    def _read_results(self, reading: Reading) -> Generator[tuple[str, str, str, bytes]]:
         has_saves = self._has_parts and self.folder.rstrip("/") != "recordings"
         reading.inputs = "begun" if reading.partial and has_saves else ""
         return self._read_after_run(reading, self._last_run) if self._last_run else self._read(reading)
 
-    def _read_after_run(self, reading: Reading, last_run: LastRun) -> Generator[Result, None, None]:
+    def _read_after_run(self, reading: Reading, last_run: LastRun) -> Generator[Result]:
         """Give the results of the run if there are no others, and all its inputs have vanished."""
         last_run.look(is_lazy=True)
         keys = set() if reading.missing_inputs else last_run.vanished()
@@ -867,7 +866,7 @@ class Job:
     def _list_inputs(self, reading: Reading) -> Iterator[ListedInput]:
         return self._read(reading)
 
-    def _read(self, reading: Reading) -> Generator[Any, None, None]:
+    def _read(self, reading: Reading) -> Generator[Any]:
         """Yield results, or a `ListedInput` for each object if only inputs are wanted."""
         from .readers.last_run import before_scan
 
@@ -1037,7 +1036,7 @@ def _milliseconds(field: str, seconds: Any) -> int:
     return max(round(seconds * 1000), 1)
 
 
-def _from_json(kind: type[T], fields: Mapping[str, Any], **converted: Any) -> T:
+def _from_json[T](kind: type[T], fields: Mapping[str, Any], **converted: Any) -> T:
     """Return a dataclass with those of an agent's fields that it knows."""
     names = [field.name for field in dataclasses.fields(kind)]  # type: ignore[arg-type]
     return kind(**{name: fields[name] for name in names if name in fields} | converted)

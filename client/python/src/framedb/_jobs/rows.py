@@ -115,7 +115,7 @@ def collect(value: Any) -> Any:
     return _collect(value) if type(value) is GeneratorType else value
 
 
-def _collect(generator: Generator[Any, None, None]) -> Rows:
+def _collect(generator: Generator[Any]) -> Rows:
     rows = Rows()
     with contextlib.closing(generator):
         for number, row in enumerate(generator):

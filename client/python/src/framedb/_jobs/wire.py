@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import json
-from typing import Any, TypeAlias
+from typing import Any
 
-Message: TypeAlias = dict[str, Any]
+type Message = dict[str, Any]
 
 PROTOCOL = "framedb-job"
 MAX_BATCH = 1024

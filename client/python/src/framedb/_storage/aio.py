@@ -196,21 +196,21 @@ class AsyncObjects:
 
     def stream(
         self, key: str, start: int = 0, end: int | None = None, progress: Progress | None = None
-    ) -> AsyncGenerator[bytes, None]:
+    ) -> AsyncGenerator[bytes]:
         """Yield the bytes of an object in pieces; see `Objects.stream`."""
         return self._iterate(self._objects.stream(key, start, end, progress), 1)
 
-    def list(self, prefix: str = "", **options: Any) -> AsyncGenerator[ObjectInfo, None]:
+    def list(self, prefix: str = "", **options: Any) -> AsyncGenerator[ObjectInfo]:
         """Yield the objects whose keys begin with the prefix; see `Objects.list`."""
         return self._iterate(self._objects.list(prefix, **options), _LISTED_AT_ONCE)
 
-    def items(self, prefix: str = "", *, after: str = "") -> AsyncGenerator[tuple[ObjectInfo, bytes], None]:
+    def items(self, prefix: str = "", *, after: str = "") -> AsyncGenerator[tuple[ObjectInfo, bytes]]:
         """Yield the metadata and the bytes of a folder's objects; see `Objects.items`."""
         return self._iterate(self._objects.items(prefix, after=after), 1)
 
     async def watch(
         self, prefix: str = "", *, after: str | None = None, existing: bool = False
-    ) -> AsyncGenerator[WatchEntry, None]:
+    ) -> AsyncGenerator[WatchEntry]:
         """Yield each object that is put below the prefix; see `Objects.watch`. It begins with the iteration."""
         pages = await self._run(watch, self._objects._client, self._objects.id, prefix, after, existing)
         async with contextlib.aclosing(self._iterate(pages, 1)) as arriving:
@@ -218,7 +218,7 @@ class AsyncObjects:
                 for entry in page:
                     yield entry
 
-    async def _iterate(self, items: Generator[T, None, None], at_once: int) -> AsyncGenerator[T, None]:
+    async def _iterate(self, items: Generator[T], at_once: int) -> AsyncGenerator[T]:
         calls = _Calls(self._threads)
         try:
             while batch := await calls.run(tuple, itertools.islice(items, at_once)):

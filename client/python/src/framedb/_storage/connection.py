@@ -64,7 +64,7 @@ def _read(
     """Send a request that changes nothing, and return `receive(connection, argument)`. Raises the agent's error."""
     try:
         name = str.encode(key)
-    except (TypeError, UnicodeError):
+    except TypeError, UnicodeError:
         return None
     connection = agent.local.take(instance, agent) if agent.address.socket and len(name) <= MAX_KEY else None
     if connection is None:

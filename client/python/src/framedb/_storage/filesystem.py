@@ -18,7 +18,7 @@ import re
 import sys
 import time
 from collections.abc import Callable, Iterator
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
@@ -115,7 +115,7 @@ class ObjectFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
 
     def modified(self, path: str) -> datetime:
         """Return when an object was last written."""
-        return datetime.fromtimestamp(self.info(path).get("mtime", 0), timezone.utc)
+        return datetime.fromtimestamp(self.info(path).get("mtime", 0), UTC)
 
     def ls(self, path: str, detail: bool = True, **kwargs: Any) -> list[Any]:
         """List one folder. The empty path has the instances."""
@@ -409,7 +409,7 @@ class ObjectFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
             if key:
                 with translated(source):
                     call(objects, key, new_key, into=other.id)
-        except (FileNotFoundError, InvalidArgumentError):
+        except FileNotFoundError, InvalidArgumentError:
             if self.isfile(source) or not self.isdir(source):
                 raise
             if new_key:

@@ -82,7 +82,7 @@ class Folder:
         key = fields["key"]
         try:
             data = self._get(key, fields["checksum"])
-        except (NotFoundError, ConflictError):
+        except NotFoundError, ConflictError:
             return  # the next tar has its new version, or omits it
         except Error as e:
             if e.code != "corrupt":

@@ -55,7 +55,7 @@ def name_of(descriptor: int) -> Path | None:
     """Return the name by which this program can open the file of a descriptor."""
     try:
         own, name = _reopen(Path(f"/proc/self/fd/{descriptor}"))
-    except (NoLinkError, OSError):
+    except NoLinkError, OSError:
         return None
 
     os.close(own)

@@ -24,7 +24,6 @@ from .link import NO_ORIGINAL, NoLinkError, link_target, name_of
 
 _PREFIX = "framedb-local-"
 _MOST_COPIED = 128 << 10  # such an object has no file on the node, so a link to it could not be resolved
-_FICLONE = 0x40049409  # fcntl has it from Python 3.12 on
 
 _log = logging.getLogger("framedb")
 _has_advised = False
@@ -115,7 +114,7 @@ def _clone(file: IO[bytes], copy: IO[bytes]) -> bool:
     import fcntl
 
     try:
-        fcntl.ioctl(copy, _FICLONE, file.fileno())
+        fcntl.ioctl(copy, fcntl.FICLONE, file.fileno())
     except OSError:
         return False
     return True
@@ -156,7 +155,7 @@ def _make_folder() -> tuple[str, int | None]:
         folder = tempfile.mkdtemp(prefix=_PREFIX)
         try:
             lock = _lock(folder)
-        except (BlockingIOError, FileNotFoundError):
+        except BlockingIOError, FileNotFoundError:
             continue  # another process has taken it for a leftover
         except OSError:
             return folder, None  # without locks, nobody removes it either

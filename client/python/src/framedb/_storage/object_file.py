@@ -36,11 +36,11 @@ class ObjectFile(io.RawIOBase):
 
     mode = "rb"
 
-    def __init__(self, name: str, size: int, fetch: Callable[[int, int], Generator[bytes, None, None]]) -> None:
+    def __init__(self, name: str, size: int, fetch: Callable[[int, int], Generator[bytes]]) -> None:
         self.name, self._size, self._fetch = name, size, fetch
         self._position = 0
         self._piece, self._piece_end = memoryview(b""), 0  # the latest bytes that have arrived
-        self._request: Generator[bytes, None, None] | None = None  # yields the bytes after the piece
+        self._request: Generator[bytes] | None = None  # yields the bytes after the piece
         self._request_end = self._range = 0
         self._pid = os.getpid()
         self.whole_read = 0  # the size of the program's read, of which `readinto` gets a part

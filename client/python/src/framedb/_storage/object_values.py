@@ -7,15 +7,15 @@ import os
 import re
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
-from typing import IO, Any, TypeAlias
+from typing import IO, Any
 
 from .._errors import invalid
 from .._values import header_value, meta_headers
 
-Progress: TypeAlias = Callable[[int, "int | None"], None]
+type Progress = Callable[[int, int | None], None]
 """Called with the bytes that were moved so far, and the size of the object, None if it is not known."""
 
-Content: TypeAlias = "bytes | bytearray | memoryview | os.PathLike[str] | IO[bytes] | Iterable[bytes]"
+type Content = bytes | bytearray | memoryview | os.PathLike[str] | IO[bytes] | Iterable[bytes]
 
 _LONGEST_TTL = 2**63 // 10**9  # seconds; the agent counts nanoseconds in 64 bits
 

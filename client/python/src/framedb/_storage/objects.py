@@ -167,16 +167,15 @@ class Objects:
 
         Raises NotFoundError.
         """
-        from .mapping import map_file
+        import mmap
 
         found = self._find_file(key, "", "present")
         with found.file or contextlib.nullcontext():
             size = int(found.headers["Content-Length"])
             is_original = _ORIGINAL_HEADER in found.headers  # its truncation would kill the reader of a mapping
             if found.file is not None and size > _LARGEST_COPIED_VIEW and not is_original:
-                mapped = map_file(found.file.fileno(), size)
-                if mapped is not None:
-                    return mapped
+                with contextlib.suppress(OSError, OverflowError):
+                    return memoryview(mmap.mmap(found.file.fileno(), size, access=mmap.ACCESS_READ, trackfd=False))
         return memoryview(self.get(key))
 
     def get_many(self, keys: Iterable[str]) -> builtins.list[bytes | Error]:
@@ -380,7 +379,7 @@ class Objects:
         end: int | None,
         progress: Progress | None = None,
         piece: int = _CHUNK_SIZE,
-    ) -> Generator[bytes, None, None]:
+    ) -> Generator[bytes]:
         offset, size = start, None
         while True:
             headers = {"Range": f"bytes={offset}-{'' if end is None else end - 1}"} if offset or end is not None else {}

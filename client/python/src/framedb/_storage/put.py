@@ -110,7 +110,7 @@ def _position(content: Any) -> int:
     """Return the position in a file, or 0 for a pipe and other content without one."""
     try:
         return int(content.tell())
-    except (AttributeError, OSError, TypeError, ValueError):
+    except AttributeError, OSError, TypeError, ValueError:
         return 0
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 import zlib
 from collections.abc import Callable, Iterator
-from typing import Any, TypeAlias
+from typing import Any
 
 from .._errors import Error
 
@@ -18,7 +18,7 @@ _MAX_RECORDS = 1 << 20
 _OURS = "SCHILY.xattr.user.framedb."
 _TEXTS = ("key", "checksum", "content_type", "created", "modified", "expires")
 
-Read: TypeAlias = Callable[[int], bytes]
+type Read = Callable[[int], bytes]
 """Returns the next bytes, or fewer if the connection has ended."""
 
 

@@ -191,7 +191,7 @@ class StreamedPut:
     def _send(self, data: bytes | memoryview) -> None:
         try:
             self._socket.sendall(data)
-        except (ConnectionError, ssl.SSLError):
+        except ConnectionError, ssl.SSLError:
             raise self._refusal() from None  # the agent has closed the connection, and its answer says why
         except OSError as e:
             raise NoResponseError(self._agent, e, sent=True) from e

@@ -29,7 +29,7 @@ class WatchEntry(ObjectInfo):
     restarted: bool = False
 
 
-_Pages = Generator[list[WatchEntry], None, None]
+_Pages = Generator[list[WatchEntry]]
 
 
 def watch(client: Client, bucket: str, prefix: str, after: str | None, existing: bool) -> _Pages:

@@ -247,9 +247,9 @@ class Cluster:
             try:  # on Kubernetes all members have one port, so this may be another's socket
                 if local := self._connect_to_master(path, run_id):
                     return local
-            except (TimeoutError, BlockingIOError):
+            except TimeoutError, BlockingIOError:
                 self._seek_socket_at = time.monotonic() + _SOCKET_RETRY
-            except (OSError, RedisError):
+            except OSError, RedisError:
                 continue
         return None
 

@@ -11,7 +11,7 @@ import ssl
 import sys
 import threading
 from collections.abc import Iterable, Mapping
-from typing import Any, TypeAlias
+from typing import Any
 from urllib.parse import unquote
 
 from .._errors import ConflictError, Error, UnavailableError, error_from_json
@@ -20,7 +20,7 @@ from .localpool import Pool
 from .patience import patient_response
 from .settings import Address, Settings, dial_unix
 
-Body: TypeAlias = "bytes | bytearray | memoryview | Iterable[bytes | memoryview] | None"
+type Body = bytes | bytearray | memoryview | Iterable[bytes | memoryview] | None
 
 DESCRIPTOR_HEADER = "X-Framedb-Descriptor"  # asks for an object's file, on the unix socket
 DATA_FORMAT = 14  # as Go's feature.Format
@@ -134,7 +134,7 @@ def read_body(response: http.client.HTTPResponse, n: int | None) -> bytes:
     """Return the next bytes of a download, or none if it has broken off and must be resumed."""
     try:
         return response.read(n)
-    except (OSError, http.client.HTTPException):
+    except OSError, http.client.HTTPException:
         return b""
 
 
@@ -276,7 +276,7 @@ class Agent:
                 sent = True
                 try:
                     connection.request(method, target, body=body, headers={**self.headers(), **headers})
-                except (BrokenPipeError, ConnectionResetError):
+                except BrokenPipeError, ConnectionResetError:
                     if _repeatable(body):
                         raise
                     # The agent refused a long body before its end: the answer says why.

@@ -8,12 +8,12 @@ import socket
 import ssl
 from collections.abc import Sequence
 from types import BuiltinFunctionType
-from typing import Any, BinaryIO, NamedTuple, TypeAlias, cast
+from typing import Any, BinaryIO, NamedTuple, cast
 
 from .settings import dial_unix
 from .tls import Dialer
 
-Argument: TypeAlias = "str | int | bytes | bytearray | memoryview | FileCopy"
+type Argument = str | int | bytes | bytearray | memoryview | FileCopy
 
 _TIMEOUT = 5.0  # seconds for an answer
 _LARGE_VALUE = 16 << 10  # values of this size or more are sent and received without a copy

@@ -129,7 +129,7 @@ def _seconds(value: Any) -> float:
     """Return the seconds of a number or a timedelta, and NaN for anything else."""
     try:
         return value.total_seconds() if isinstance(value, timedelta) else float(value)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return math.nan
 
 

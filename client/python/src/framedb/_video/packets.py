@@ -45,10 +45,8 @@ def open_video(file: BinaryIO, format: str | None = None) -> Any:
     """Return a container of PyAV, which can open no other file and no URL. Raises Error."""
     av = required("av")
     options = {"protocol_whitelist": "none", "correct_ts_overflow": "0" if format else "1"}
-    # Before version 19, PyAV refuses a file whose tags are not UTF-8. Later ones take it, and lack this argument.
-    lenient = {"metadata_errors": "ignore"} if int(av.__version__.partition(".")[0]) < 19 else {}
     try:
-        container = av.open(file, "r", format, container_options=options, buffer_size=1 << 18, **lenient)
+        container = av.open(file, "r", format, container_options=options, buffer_size=1 << 18)
     except av.FFmpegError as e:
         message = f"it is neither a video nor a picture, or it is cut off ({e.strerror})"
         raise Error(message, code="invalid_argument", remedy=LEAVE_OUT) from None

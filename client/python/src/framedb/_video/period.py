@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import re
 import time
-from datetime import date, datetime, timedelta, timezone
-from typing import TypeAlias
+from datetime import UTC, date, datetime, timedelta
 
 from .._errors import InvalidArgumentError, invalid
 from .._values import _milliseconds
 
-When: TypeAlias = "float | datetime | str | None"
+type When = float | datetime | str | None
 
 _LOCAL = re.compile(r"(\d{4}-\d\d-\d\d)?(?:(?(1)[ T])(\d\d?):(\d\d)(?::(\d\d)(\.\d+)?)?)?", re.ASCII)
 
@@ -32,12 +31,12 @@ def period_query(start: When, end: When) -> dict[str, str]:
 
 
 def _text(when: When, instant: float | None) -> str:
-    return str(when) if instant is None else datetime.fromtimestamp(instant, timezone.utc).isoformat()
+    return str(when) if instant is None else datetime.fromtimestamp(instant, UTC).isoformat()
 
 
 def _only(name: str, when: When, instants: list[float]) -> float | None:
     if len(instants) > 1:
-        first, second = (datetime.fromtimestamp(t, timezone.utc).astimezone().isoformat() for t in instants)
+        first, second = (datetime.fromtimestamp(t, UTC).astimezone().isoformat() for t in instants)
         raise invalid(name, f"{when!r} is ambiguous, because the clocks were set back: give {first} or {second}")
     return instants[0] if instants else None
 

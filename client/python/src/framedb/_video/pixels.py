@@ -5,11 +5,11 @@ from __future__ import annotations
 import struct
 import threading
 from fractions import Fraction
-from typing import Any, TypeAlias
+from typing import Any
 
 from .._optional import required
 
-_Filter: TypeAlias = tuple[str, str]
+type _Filter = tuple[str, str]
 
 _TURNS: dict[int, list[_Filter]] = {
     90: [("transpose", "clock")],

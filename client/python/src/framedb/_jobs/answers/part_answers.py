@@ -359,7 +359,7 @@ class Answers:
         lines = self._lines.lines_at(offset for offset in self._states if offset >= 0)
         if self._earlier.reads or self.restored:  # a new answer's line describes no call
             lines = map(without_call, lines)
-        yield from map(self._kind.result_line, places, lines)
+        yield from map(self._kind.result_line, places, lines, strict=False)
 
     def close(self) -> None:
         self._matcher.close()

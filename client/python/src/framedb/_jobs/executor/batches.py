@@ -6,7 +6,7 @@ import logging
 import math
 import threading
 from collections.abc import Mapping
-from typing import Any, TypeAlias
+from typing import Any
 
 from ..bar import printable
 
@@ -23,7 +23,7 @@ class FailedBatch:
         self.open = size  # the items that have not succeeded yet
 
 
-Piece: TypeAlias = tuple[FailedBatch, int]
+type Piece = tuple[FailedBatch, int]
 """A failed batch, and the number of one of its pieces."""
 
 

@@ -84,7 +84,7 @@ class PartKind(Protocol):
     def is_skipped(self, item: JobItem) -> bool:
         """Report whether an object needs no calls, and gets an empty result."""
 
-    def read(self, item: JobItem) -> Generator[Part, None, None]:
+    def read(self, item: JobItem) -> Generator[Part]:
         """Yield the same parts each time. Raises Error after the last one if others are unreadable."""
 
     def estimate(self, item: JobItem) -> int:
@@ -99,7 +99,7 @@ class PartKind(Protocol):
     def copy(self, part: Part) -> Any:
         """Return what one attempt gets."""
 
-    def collect(self, generator: Generator[Any, None, None]) -> Any:
+    def collect(self, generator: Generator[Any]) -> Any:
         """Return what `encode` gets for a generator. It runs as the user's code."""
 
     def share_reads(self, batch: list[Part]) -> None:

@@ -83,7 +83,7 @@ def wait_for(awaitable: Awaitable[Any], is_unwanted: Callable[[], bool]) -> Any:
         task.error = None  # its traceback has the task, and that cycle would keep the function's tensors
 
 
-def iterate(rows: AsyncGenerator[Any, None], is_unwanted: Callable[[], bool]) -> Generator[Any, None, None]:
+def iterate(rows: AsyncGenerator[Any], is_unwanted: Callable[[], bool]) -> Generator[Any]:
     """Yield what an asynchronous generator yields."""
     end = object()
     try:

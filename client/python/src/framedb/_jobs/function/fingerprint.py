@@ -11,9 +11,9 @@ import linecache
 import sys
 import warnings
 from types import CodeType
-from typing import Any, TypeAlias
+from typing import Any
 
-Definition: TypeAlias = ast.Lambda | ast.FunctionDef | ast.AsyncFunctionDef
+type Definition = ast.Lambda | ast.FunctionDef | ast.AsyncFunctionDef
 
 _UNCOUNTED = ("ctx", "kind", "type_comment", "annotation", "returns")
 
@@ -84,7 +84,7 @@ def _parse(file: str) -> list[Definition | ast.ClassDef]:
         with warnings.catch_warnings():
             warnings.simplefilter("ignore")  # the compiler has given them already
             tree = ast.parse("".join(linecache.getlines(file)))
-    except (SyntaxError, ValueError):
+    except SyntaxError, ValueError:
         return []
 
     kinds = ast.Lambda, ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef

@@ -36,7 +36,7 @@ class Chain:
         self.job, self._options = job, options
         self._checked: set[tuple[str, ...]] = set()
 
-    def read(self, item: JobItem) -> Generator[tuple[int, Record], None, None]:
+    def read(self, item: JobItem) -> Generator[tuple[int, Record]]:
         """Yield the rows of an item's source. Raises ConflictError if the item's numbers may refer to other rows."""
         source, steps = item.source, earlier_steps(item._prefix + item.key)
         if steps not in self._checked:
@@ -77,7 +77,7 @@ class FirstTable:
     def __init__(self, chain: Chain | None = None) -> None:
         self._chain, self._process = chain, os.getpid()
         self._lock = threading.Lock()  # guards all below
-        self._records: Generator[tuple[int, Record], None, None] | None = None
+        self._records: Generator[tuple[int, Record]] | None = None
 
     def fields(self, item: JobItem, place: int) -> dict[str, Any]:
         """Return a copy of the row from which a place has come."""
@@ -104,13 +104,13 @@ class FirstTable:
                 raise ConflictError(f"the first table has no row {number}", remedy="run the earlier steps again")
             return self._lines.line_at(self._offsets[number])
 
-    def _open(self, chain: Chain, item: JobItem) -> Generator[tuple[int, Record], None, None]:
+    def _open(self, chain: Chain, item: JobItem) -> Generator[tuple[int, Record]]:
         item._stack().callback(self._close)
         self._lines, self._offsets, self._equals = Rows(), array("q"), HashTable("I")
         self._records = chain.read(item)
         return self._records
 
-    def _read_until(self, records: Generator[tuple[int, Record], None, None], wanted: int) -> None:
+    def _read_until(self, records: Generator[tuple[int, Record]], wanted: int) -> None:
         while len(self._offsets) <= wanted and (entry := next(records, None)):
             number, record = entry
             self._offsets.extend([_NO_ROW] * (number - len(self._offsets)))

@@ -13,9 +13,7 @@ from ..executor.parts import Part
 class ReadAhead:
     """Yields the parts of a generator. Up to `capacity()` of them wait, and `wake` is called for each."""
 
-    def __init__(
-        self, parts: Generator[Part, None, None], capacity: Callable[[], int], wake: Callable[[], None]
-    ) -> None:
+    def __init__(self, parts: Generator[Part], capacity: Callable[[], int], wake: Callable[[], None]) -> None:
         self._capacity, self._wake = capacity, wake
         self._changed = threading.Condition()  # guards all below
         self._waiting: deque[Part | BaseException] = deque()
@@ -48,7 +46,7 @@ class ReadAhead:
         self._thread.join()
         self._waiting.clear()
 
-    def _read(self, parts: Generator[Part, None, None]) -> None:
+    def _read(self, parts: Generator[Part]) -> None:
         with contextlib.closing(parts):
             try:
                 while self._await_room():

@@ -45,7 +45,7 @@ def read_records(
     note_skipped: Callable[[int, Record], None] | None = None,
     *,
     guesses: bool = False,
-) -> Generator[tuple[int, Record], None, None]:
+) -> Generator[tuple[int, Record]]:
     """Yield the place and the record of each row. Raises Error where the rest of the object cannot be read.
 
     That is also where a delimiter, a header or a quote is in doubt. With `guesses`, the doubt goes to `warn` instead.
@@ -207,5 +207,5 @@ def _size_of_dictionaries(source: str, file: Any, group: int) -> int:
             source, metadata=file.metadata, read_dictionary=columns, buffer_size=1 << 20, pre_buffer=False
         ) as encoded:
             return int(next(encoded.iter_batches(1, [group], use_threads=False)).get_total_buffer_size()) + 1
-    except (pa.ArrowException, StopIteration):  # reading the rows finds any damage
+    except pa.ArrowException, StopIteration:  # reading the rows finds any damage
         return int(metadata.total_byte_size)

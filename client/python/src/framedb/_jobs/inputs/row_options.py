@@ -83,6 +83,6 @@ def _are_names(value: Any) -> bool:
 def _is_encoding(name: str) -> bool:
     try:
         bytes(4).decode(name, "surrogateescape")
-    except (LookupError, ValueError):
+    except LookupError, ValueError:
         return False
     return True

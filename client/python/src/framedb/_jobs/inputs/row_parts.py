@@ -47,7 +47,7 @@ class RowParts:
     def is_skipped(self, item: JobItem) -> bool:
         return False
 
-    def read(self, item: JobItem) -> Generator[Part, None, None]:
+    def read(self, item: JobItem) -> Generator[Part]:
         def warn(guess: str) -> None:
             if guess not in self._guesses and (kind := without_digits(guess)) not in self._guesses:
                 self._guesses |= {guess, kind}
@@ -91,7 +91,7 @@ class RowParts:
         row = part.argument
         return JobRow(row._item, row._number, row._fields, row._line, self.calls.usage)
 
-    def collect(self, generator: Generator[Any, None, None]) -> Yielded:
+    def collect(self, generator: Generator[Any]) -> Yielded:
         yielded = Yielded()
         with contextlib.closing(generator):
             for value in generator:

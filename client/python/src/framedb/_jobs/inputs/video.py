@@ -8,7 +8,7 @@ import logging
 import math
 import threading
 from collections.abc import Generator
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import Any
 from urllib.parse import urlencode
 
@@ -55,7 +55,7 @@ class FrameParts:
         segment = Segment.of(item)
         return segment is not None and self._fill and not self._has_gap(item, segment)
 
-    def read(self, item: JobItem) -> Generator[Part, None, None]:
+    def read(self, item: JobItem) -> Generator[Part]:
         with contextlib.closing(read_frames(item, self._fps, self._size)) as frames:
             for frame in frames:
                 yield Part(frame, round(1000 * frame.position), fingerprint=frame._fingerprint)
@@ -79,7 +79,7 @@ class FrameParts:
     def copy(self, part: Part) -> Any:
         return part.argument._copy(part.follows, self.calls.usage)
 
-    def collect(self, generator: Generator[Any, None, None]) -> Any:
+    def collect(self, generator: Generator[Any]) -> Any:
         return generator
 
     def share_reads(self, batch: list[Part]) -> None:
@@ -153,4 +153,4 @@ def _follows(previous: Segment, segment: Segment) -> bool:
 
 
 def _time_text(time: float) -> str:
-    return datetime.fromtimestamp(time, timezone.utc).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+    return datetime.fromtimestamp(time, UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")

@@ -20,7 +20,7 @@ def is_earlier_export(file: Path, keys_of_results: Iterable[str]) -> bool:
     """Report whether a file's first column is `key`, and is empty or has the key of a result."""
     try:
         keys = _first_keys(file)
-    except (OSError, ValueError, csv.Error):
+    except OSError, ValueError, csv.Error:
         return False
     return keys is not None and (not keys or not set(keys).isdisjoint(keys_of_results))
 

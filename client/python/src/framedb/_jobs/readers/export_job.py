@@ -36,7 +36,7 @@ class JobExport:
     folder: str
     selection: Message
     list_inputs: Callable[[Reading], Iterator[ListedInput]]
-    read: Callable[[Reading], Generator[Result, None, None]]
+    read: Callable[[Reading], Generator[Result]]
 
     def write(
         self,

@@ -6,7 +6,7 @@ import contextlib
 import itertools
 import pickle
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from typing import Any, TypeAlias
+from typing import Any
 
 from ..._encoding.answers import decode_answers
 from ..._encoding.lines import Record
@@ -24,7 +24,7 @@ from .results import ListedInput
 from .row_lookup import Outcome, outcomes
 from .unfinished import is_unreadable
 
-_Joined: TypeAlias = tuple[Row, Row, Row]
+type _Joined = tuple[Row, Row, Row]
 """The fields of an input row, those of its answer, and the job's own."""
 
 _OWN = ("error", "bucket", "key", "row", "part")

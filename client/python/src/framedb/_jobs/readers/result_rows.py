@@ -8,17 +8,17 @@ from __future__ import annotations
 import io
 import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from typing import Any, TypeAlias
+from typing import Any
 
 from ..._encoding.forms import FRAMES, JSON, OF_ROWS, PARQUET, ROWS, SKIPPED, arrow_table, decode_result, form_of
 from ..._encoding.names import with_names
 from ..._errors import invalid
 
-Result: TypeAlias = tuple[str, str, str, bytes]
+type Result = tuple[str, str, str, bytes]
 """A result's bucket, its input's key, its content type and its bytes."""
-Origin: TypeAlias = dict[str, str]
+type Origin = dict[str, str]
 """The columns that name a result's input."""
-Row: TypeAlias = dict[str, Any]
+type Row = dict[str, Any]
 
 FIRST_KEY = "first_key"
 ORIGIN_COLUMNS = frozenset(("bucket", "key", FIRST_KEY))

@@ -169,7 +169,7 @@ def _spooled(pieces: Iterable[bytes]) -> Iterator[bytes]:
     return map(spool.read, sizes)
 
 
-def _items(client: Client, target: str, progress: Message) -> Generator[tuple[Message, bytes], None, None]:
+def _items(client: Client, target: str, progress: Message) -> Generator[tuple[Message, bytes]]:
     timeout = client.settings.timeout + SCAN_WAIT
     agent, connection, response = client.run(lambda agent: (agent, *agent.open("GET", target, None, {}, timeout)))
 

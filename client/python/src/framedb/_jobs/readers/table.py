@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from itertools import chain
-from typing import Any, TypeAlias
+from typing import Any
 
 from ..._errors import InvalidArgumentError
 from ..._optional import required
 from .columns import conform, is_void, to_column, widen
 from .result_rows import FIRST_KEY, ORIGIN_COLUMNS, Origin, Result, ResultRows, Row, column_name
 
-Piece: TypeAlias = dict[str, Any]
+type Piece = dict[str, Any]
 """The columns of some rows, by their names."""
 
 _ROWS, _BYTES = 4096, 512 << 10  # of the results that are Python's objects at the same time

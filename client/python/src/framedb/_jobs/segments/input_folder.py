@@ -28,5 +28,5 @@ class InputFolder:
         try:
             with os.scandir(recorded) as entries:
                 return any(entries)
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return os.path.isdir(recorded)  # noqa: PTH112 - it may be another user's

@@ -37,7 +37,7 @@ class Merger:
         """After any fault, the segments stay as they are."""
         try:
             merged = write_segment(paths[0].parent, ANSWERS, _records_of(paths))
-        except (OSError, DamageError):
+        except OSError, DamageError:
             return None
 
         try:

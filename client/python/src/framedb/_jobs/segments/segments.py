@@ -127,7 +127,7 @@ def write_segment(folder: Path, ending: str, records: Iterable[NewRecord]) -> Pa
                 file.writelines(_encode(marker, record))
             file.flush()
             os.fsync(file.fileno())
-    except (OSError, DamageError):
+    except OSError, DamageError:
         with contextlib.suppress(OSError):
             path.unlink()
         raise

@@ -6,7 +6,6 @@ import itertools
 import logging
 import threading
 from pathlib import Path
-from typing import TypeAlias
 
 from ..rows import Rows
 from ..wire import Message
@@ -16,7 +15,7 @@ from .version_folder import unusable
 
 _log = logging.getLogger("framedb")
 
-Entry: TypeAlias = tuple[Message, Rows | bytes]  # the head and the data of a record
+type Entry = tuple[Message, Rows | bytes]  # the head and the data of a record
 
 INTERVAL = 4.0  # seconds between two segments; the answer for a row has waited for up to 5 before
 

@@ -82,7 +82,7 @@ class OpenObjects:
             return ready[0]
         return self.unread[0] if wait else None
 
-    def _read_ahead(self, parts: Generator[Part, None, None]) -> ReadAhead:
+    def _read_ahead(self, parts: Generator[Part]) -> ReadAhead:
         def capacity() -> int:
             sharing = max(len(self.unread), 1) if self._run.batches_span_objects else 1
             return max(self._run.batch.size // sharing, _MIN_DECODED)

@@ -189,7 +189,7 @@ class PartLoop(Loop):
     def encode(self, call: Call, values: list[Any]) -> list[Any]:
         if len(values) > 1:
             self._kind.share_reads(call.parts)
-        return list(map(self._encode, call.parts, values))
+        return list(map(self._encode, call.parts, values, strict=False))
 
     def _encode(self, part: Part, value: Any) -> tuple[str, bytes] | InvalidArgumentError:
         try:

@@ -55,7 +55,7 @@ class PartWorker:
         """Why the object cannot go on, such as a full disk for its answers."""
         self.doubt: Message | None = None
         """The last failure, if the object was given up because no call succeeds."""
-        self._parts: Generator[Part, None, None] | ReadAhead | None = None
+        self._parts: Generator[Part] | ReadAhead | None = None
         self.rewind()
 
     def load(self, signals: Signals) -> bool:
@@ -111,7 +111,7 @@ class PartWorker:
         if self._directory:
             self._directory.is_replay = True
 
-    def is_ready(self, read_ahead: Callable[[Generator[Part, None, None]], ReadAhead]) -> bool:
+    def is_ready(self, read_ahead: Callable[[Generator[Part]], ReadAhead]) -> bool:
         """Read in a thread, and report whether `read` would return without waiting."""
         self._parts = self._parts or read_ahead(self._kind.read(self.item))
         return not isinstance(self._parts, ReadAhead) or self._parts.is_ready()
