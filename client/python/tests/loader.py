@@ -81,6 +81,7 @@ def change_pytorch(kind: str) -> None:
 
 
 def main(sources: list[str], group: str | None, epochs: int, batches: int, kind: str = "", **options: Any) -> None:
+    multiprocessing.set_start_method(options.pop("start", "fork"))  # most kinds cannot be pickled
     if not importlib.util.find_spec("torch"):
         sys.path.append(str(Path(__file__).with_name("standin")))
     from torch.utils.data import DataLoader, IterableDataset

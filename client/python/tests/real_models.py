@@ -116,7 +116,8 @@ def test_job_takes_real_tensors_from_a_data_loader(folder: Folder) -> None:
     import torch
 
     def function(items: list[JobItem]) -> list[Any]:
-        loader = torch.utils.data.DataLoader(items, None, num_workers=1, collate_fn=lambda item: float(item.text()))
+        options = {"num_workers": 1, "multiprocessing_context": "fork"}  # a lambda cannot be pickled
+        loader = torch.utils.data.DataLoader(items, None, collate_fn=lambda item: float(item.text()), **options)
         return [{"n": torch.tensor([n], dtype=torch.bfloat16, requires_grad=True)} for n in loader]
 
     folder.fill(4)
@@ -146,7 +147,7 @@ def epoch(loader: Any) -> list[int]:
 
 
 @pytest.mark.filterwarnings("ignore")
-@pytest.mark.parametrize("start", ["fork", "spawn"])
+@pytest.mark.parametrize("start", ["fork", "forkserver", "spawn"])
 def test_objects_are_shuffled_by_a_data_loader(labeled: Any, start: str) -> None:
     from torch.utils.data import DataLoader
 

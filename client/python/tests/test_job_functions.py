@@ -52,6 +52,8 @@ def differences(before: Any, after: Any) -> list[str]:
         ("C = {'model': 'a', 'out': pathlib.Path('$')}\ndef f(x): return C", ""),
         ("C = argparse.Namespace(model=$, log=object())\ndef f(x): return str(C)", "the values in C"),
         ("class S:\n a: typing.Literal['$']\ndef f(x): return S", "class S"),
+        ("P = $\nclass S:\n a: Missing\ndef f(x): return S, P", "P"),
+        ("A = typing.Literal['$']\nclass S:\n a: A\n b: list[Missing]\ndef f(x): return S", "class S"),
         ("class B:\n a$: int\nclass S(B): pass\ndef f(x): return S", "class B"),
         ("class S:\n a$: int\nC = {'format': S}\ndef f(x): return C", "class S"),
         ("class S(dict):\n a$: int\ndef f(x): return S.fromkeys(x)", "S"),
@@ -123,6 +125,22 @@ def test_function_includes_prepare_and_fields() -> None:
 
 def test_function_keeps_its_released_fingerprint() -> None:
     assert fingerprint(lambda x: x + 1) == "python:1ddbea2345b4626d"
+
+
+@pytest.mark.parametrize(
+    ("source", "stored"),
+    [
+        ("def f(x):\n import os\n from json import loads", "python2:f027f610b04a44c3"),
+        ("class S(typing.TypedDict):\n a: int | None\ndef f(x): return S", "python2:a014c6cb4c2ec086_e93428c5"),
+        (
+            "class S(typing.NamedTuple):\n a: typing.Optional[int]\ndef f(x): return S",
+            "python2:064c81dd38106f14_e93428c5",
+        ),
+    ],
+)
+def test_function_keeps_its_fingerprint_from_python_3_13(tmp_path: Path, source: str, stored: str) -> None:
+    (file := tmp_path / "program.py").write_text(f"{HEAD}{source}\nfound = describe(f)")
+    assert runpy.run_path(str(file), {"describe": describe_function}, "program")["found"]["fingerprint"] == stored
 
 
 # What the package of data format 12 gives for the next test's function.

@@ -63,6 +63,7 @@ LOADERS = {
     "without sources": {"batch_size": 4, "num_workers": 1, "kind": "collate"},
     "more than 64 frames ahead": {"batch_size": 40, "num_workers": 1, "batches": 1},
     "persistent, under a profiler": {"batch_size": 4, "num_workers": 1, "persistent_workers": True, "kind": "profiled"},
+    "Python's default start": {"batch_size": 4, "num_workers": 2, "start": "forkserver"},
     "another loader": {"batch_size": 4, "num_workers": 1, "kind": "other"},
 }
 
@@ -133,6 +134,7 @@ print(next(iter(framedb.torch.Frames({source!r}, last=1, meta=True)))[3])
 UNTIL_END = {
     "no worker": {"batch_size": 8},
     "idle workers": {"batch_size": 8, "num_workers": 3},
+    "Python's default start": {"batch_size": 8, "num_workers": 2, "start": "forkserver"},
     "a batch above the default window": {"batch_size": 100, "num_workers": 1},
     "wrapped, with a worker that comes after the end": {"batch_size": 8, "num_workers": 2, "kind": "straggler"},
 }

@@ -15,7 +15,7 @@ from typing import Any
 
 type Definition = ast.Lambda | ast.FunctionDef | ast.AsyncFunctionDef
 
-_UNCOUNTED = ("ctx", "kind", "type_comment", "annotation", "returns")
+_UNCOUNTED = ("ctx", "kind", "type_comment", "annotation", "returns", "is_lazy")
 
 
 def fingerprint(function: Any) -> str:

@@ -20,7 +20,7 @@ from ..wire import Message
 from .constants import Constant, NotPlainError, is_record, is_secret
 from .fingerprint import Sources, body_of, short_hash
 from .mentions import Mention, instructions, mentions_in_bytecode, mentions_in_source
-from .schemas import Schemas
+from .schemas import Schemas, annotations_of
 
 _METHOD = "python2"
 _CODE = "its code"
@@ -163,10 +163,10 @@ class _Survey:
             return
 
         self._classes.append(kind)
-        self._code[name[:_MAX_NAME]].append(
-            [list(getattr(kind, "__annotations__", ())), self._sources.class_form(kind)]
-        )
-        for member in list(vars(kind).values()):
+        self._code[name[:_MAX_NAME]].append([list(annotations_of(kind)), self._sources.class_form(kind)])
+        for attribute, member in list(vars(kind).items()):
+            if attribute.startswith("__annotate"):  # Python adds it, and the annotations count already
+                continue
             if type(member) is FunctionType and self._sources.definitions(member.__code__):  # not a generated one
                 self._add_function(name, member, False, (), None)
 

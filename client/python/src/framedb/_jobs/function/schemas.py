@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+import annotationlib
 import contextlib
 import enum
-import inspect
 import re
 import sys
 import typing
@@ -14,6 +14,11 @@ from typing import Any
 
 from .constants import Constant
 from .fingerprint import Sources
+
+
+def annotations_of(kind: type) -> dict[str, Any]:
+    """Return a class's own annotations. They may name what is defined only for type checkers."""
+    return annotationlib.get_annotations(kind, format=annotationlib.Format.FORWARDREF)
 
 
 class Schemas:
@@ -45,7 +50,7 @@ class Schemas:
         if issubclass(kind, enum.Enum):
             return [Constant((), self.placeholder).form(list(kind.__members__.items()))]
 
-        annotations, names = inspect.get_annotations(kind), getattr(sys.modules.get(kind.__module__), "__dict__", {})
+        annotations, names = annotations_of(kind), getattr(sys.modules.get(kind.__module__), "__dict__", {})
         types = [self._type_form(annotation, names) for annotation in annotations.values()]
         return [types] if kind in self._mentioned else [types, list(annotations), self._sources.class_form(kind)]
 

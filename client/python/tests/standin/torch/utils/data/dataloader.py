@@ -34,7 +34,7 @@ class _MultiProcessingDataLoaderIter:
         workers, self._in_order, self._num_workers = {}, loader.in_order, loader.num_workers
         for _ in range(loader.num_workers):
             here, there = multiprocessing.Pipe()
-            workers[here] = multiprocessing.get_context("fork").Process(target=work, args=(loader, there), daemon=True)
+            workers[here] = multiprocessing.Process(target=work, args=(loader, there), daemon=True)
             workers[here].start()
             here.send(True)
             here.send(True)
