@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gzip
 import io
+import lzma
 from collections.abc import Callable
 from typing import Any
 
@@ -16,6 +17,7 @@ OPENERS: dict[str, Callable[[Any, str], Any]] = {
     "buffered": lambda fs, path: io.BufferedWriter(fs.open(path, "wb")),
     "own.gz": lambda fs, path: gzip.open(fs.open(path, "wb"), "wb"),  # noqa: SIM115
     "own-text.gz": lambda fs, path: gzip.open(fs.open(path, "wb"), "wt"),  # noqa: SIM115
+    "own.xz": lambda fs, path: lzma.open(fs.open(path, "wb"), "wb"),  # noqa: SIM115
     "binary.gz": lambda fs, path: fs.open(path, "wb", compression="infer"),
     "text.bz2": lambda fs, path: fs.open(path, "w", compression="infer"),
     "binary.zip": lambda fs, path: fs.open(path, "wb", compression="infer"),

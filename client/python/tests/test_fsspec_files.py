@@ -83,12 +83,11 @@ def test_failed_to_csv_keeps_the_previous_table(fs: FrameDBFileSystem, top: str,
     assert fs.cat(f"{top}/{name}") == b"old"
 
 
+@pytest.mark.filterwarnings("ignore:unclosed GzipFile:ResourceWarning")  # it is dropped on purpose
 @pytest.mark.usefixtures("hooks")
 @pytest.mark.parametrize("name", OPENERS)
 def test_dropped_file_is_stored(fs: FrameDBFileSystem, top: str, name: str) -> None:
     start(fs, f"{top}/{name}")
-    if name == "own.gz":  # a GzipFile may refer to itself
-        gc.collect()
     assert unpacked(fs, f"{top}/{name}") == b"new"
 
 
@@ -136,7 +135,8 @@ def test_file_is_stored_if_the_end_of_a_generator_drops_it(fs: FrameDBFileSystem
     assert fs.cat(f"{top}/binary") == b"new"
 
 
-@pytest.mark.parametrize("name", ["binary", "text", "buffered", "own.gz", "binary.gz", "text.bz2", "binary.zip"])
+# The program's own wrapper is not gzip's here: in a cycle, that of Python 3.14 loses its last bytes with any file.
+@pytest.mark.parametrize("name", ["binary", "text", "buffered", "own.xz", "binary.gz", "text.bz2", "binary.zip"])
 def test_file_in_a_cycle_is_stored_whenever_it_is_collected(fs: FrameDBFileSystem, top: str, name: str) -> None:
     cycle = [start(fs, f"{top}/{name}")]
     cycle.append(cycle)
