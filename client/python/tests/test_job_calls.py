@@ -8,6 +8,7 @@ import http.server
 import runpy
 import signal
 import threading
+import urllib.error
 import urllib.request
 from collections import Counter
 from collections.abc import Iterator
@@ -70,7 +71,11 @@ def test_rate_limit_fails_no_object(folder: Folder, api: LimitedApi, caplog: pyt
     texts, opener = folder.fill(40), urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
     def function(item: JobItem) -> None:
-        opener.open(f"http://127.0.0.1:{api.server_port}/{item.text()}", timeout=120).close()
+        try:
+            opener.open(f"http://127.0.0.1:{api.server_port}/{item.text()}", timeout=120).close()
+        except urllib.error.HTTPError as e:
+            e.close()  # it holds the response, and warns if it is dropped
+            raise
 
     assert folder.job.run(function, workers=12) == JobCounts(done=40, stored=40)
     assert sorted(api.served) == sorted(texts)

@@ -5,10 +5,10 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import json
-import os
 import random
 import select
 import socket
+import tempfile
 import threading
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -91,7 +91,7 @@ def parse(messages: list[tuple[bytes, bytes | None]], chance: random.Random) -> 
         with peer, contextlib.suppress(ConnectionError):
             for message, content in messages:
                 cut = chance.randint(1, len(message) or 1)
-                with os.fdopen(os.memfd_create("object"), "wb", 0) as file:
+                with tempfile.TemporaryFile(buffering=0) as file:
                     file.write(content or b"")
                     socket.send_fds(peer, [message[:cut]], [] if content is None else [file.fileno()])
                 peer.sendall(message[cut:])

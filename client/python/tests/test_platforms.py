@@ -27,7 +27,7 @@ sys.modules["fcntl"] = None
 for module, names in {
     select: "poll epoll POLLIN POLLHUP POLLRDHUP",
     socket: "AF_UNIX send_fds recv_fds MSG_DONTWAIT",
-    os: "fork register_at_fork memfd_create",
+    os: "fork register_at_fork",
 }.items():
     for name in names.split():
         delattr(module, name)

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import functools
 import mmap
+import os
 from typing import Any
 
 HUGE_PAGE = 2 << 20
 PROT_NONE = 0
 _MAP_FIXED, _MADV_COLLAPSE = 0x10, 25  # of Linux
+_MFD_CLOEXEC, _MFD_ALLOW_SEALING, _F_ADD_SEALS, _F_SEAL_SHRINK = 1, 2, 1033, 2
 
 
 @functools.cache
@@ -39,6 +41,27 @@ def address_of(data: memoryview) -> int:
     address = int(buffer[0])
     ctypes.pythonapi["PyBuffer_Release"](buffer)
     return address
+
+
+def create_memory_file(name: str, size: int) -> int:
+    """Return the descriptor of a file in memory that cannot shrink. Only written pages take memory. Raises OSError.
+
+    Builds of Python for old C libraries, such as conda-forge's, lack `os.memfd_create` and the names of the seals.
+    """
+    import fcntl
+
+    create = getattr(load_libc(), "memfd_create", None)
+    file: int = create(name.encode(), _MFD_CLOEXEC | _MFD_ALLOW_SEALING) if create else -1
+    if file == -1:
+        raise OSError("a file in memory cannot be created")
+
+    try:
+        os.ftruncate(file, size)
+        fcntl.fcntl(file, _F_ADD_SEALS, _F_SEAL_SHRINK)
+    except BaseException:
+        os.close(file)
+        raise
+    return file
 
 
 def use_huge_pages(file: int, offset: int, length: int) -> None:

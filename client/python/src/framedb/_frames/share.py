@@ -16,13 +16,14 @@ import mmap
 import os
 import socket
 import struct
+import sys
 import time
 import weakref
 from collections.abc import Callable, Mapping
 from typing import NamedTuple, TypeVar
 
 from .._errors import Error, OutcomeUnknownError
-from .._libc import HUGE_PAGE, use_huge_pages
+from .._libc import HUGE_PAGE, create_memory_file, use_huge_pages
 from .._transport.http import Agent
 from .._transport.redis import FileCopy
 from .memory import MAX_KEYS, Master, dial, pack_string
@@ -61,15 +62,11 @@ class _Outbox:
     """A connection to the agent, and the memory file in which it passes values. For one thread at a time."""
 
     def __init__(self, agent: Agent) -> None:
-        import fcntl
-
         with contextlib.ExitStack() as opened:
             self._socket = dial(agent.address.socket, agent.token, 0, _TIMEOUT)
             opened.enter_context(self._socket)
-            file = os.memfd_create("framedb-outbox", os.MFD_CLOEXEC | os.MFD_ALLOW_SEALING)
+            file = create_memory_file("framedb-outbox", _MAX_OFFERED)  # the agent maps only a file that cannot shrink
             opened.callback(os.close, file)
-            os.ftruncate(file, _MAX_OFFERED)  # only pages that are written take memory
-            fcntl.fcntl(file, fcntl.F_ADD_SEALS, fcntl.F_SEAL_SHRINK)  # so that the agent can map it
             self._memory = opened.enter_context(mmap.mmap(file, _MAX_OFFERED))
             self._file, self._agent_has_file = file, False
             self._huge_bytes = 0  # how much of the file was moved into huge pages
@@ -145,7 +142,7 @@ class Sharer:
 
     def __init__(self) -> None:
         self._idle: list[_Outbox] = []
-        self._retry_at = 0.0 if hasattr(os, "memfd_create") else math.inf
+        self._retry_at = 0.0 if sys.platform == "linux" else math.inf
         self._wanted: dict[tuple[str, str], list[str]] = {}
         self._wanted_until = 0.0
 
