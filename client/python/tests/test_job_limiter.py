@@ -31,7 +31,8 @@ def of_urllib(status: int, **headers: str) -> Exception:
     message = email.message.Message()
     for name, value in headers.items():
         message[name.replace("_", "-")] = value
-    return urllib.error.HTTPError("http://api", status, "", message, None)
+    with urllib.error.HTTPError("http://api", status, "", message, None) as error:  # it warns unless it is closed
+        return error
 
 
 def caused_by(cause: Exception) -> Exception:
