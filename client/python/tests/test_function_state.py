@@ -8,7 +8,7 @@ import json
 import os
 import pickle
 import threading
-from collections.abc import Container
+from collections.abc import Callable, Container
 from pathlib import Path
 from typing import Any
 
@@ -79,16 +79,86 @@ def test_video_begins_again_after_an_error(
     assert inputs.answers() == list(range(1, 31))
 
 
-@only("frames")
-def test_video_begins_again_once_and_keeps_its_frames_meanwhile(inputs: Numbered) -> None:
-    def function(frame: framedb.JobFrame) -> dict[str, Any]:
-        calls.append(frame.number)
-        return 1 / 0 if len(calls) in (3, *range(6, 12), 13) else {"n": len(calls), "restarted": frame.restarted}
+def breaking(counter: FrameCounter, errors: dict[int, type[BaseException]]) -> Callable[[framedb.JobFrame], Any]:
+    """Return a function whose calls with these numbers raise an error."""
+    calls = itertools.count()
 
-    calls: list[int] = []
+    def function(frame: framedb.JobFrame) -> Any:
+        if error := errors.get(next(calls)):
+            raise error
+        return counter(frame)
+
+    return function
+
+
+@only("frames")
+@pytest.mark.parametrize("has_directory", [False, True])
+@pytest.mark.parametrize("interrupted", range(5, 9))
+def test_counter_is_right_after_an_interrupted_replay(
+    db: framedb.FrameDB, inputs: Numbered, tmp_path: Path, interrupted: int, has_directory: bool
+) -> None:
     inputs.fill(4)
+    directory = tmp_path / "checkpoints" if has_directory else None
+    inputs.job = db.job(inputs.folder.path, inputs.folder.name, fps=0, checkpoint_dir=directory)
+
+    # The last frame fails once, so each frame has an answer when the replay begins with call 5.
+    function = breaking(FrameCounter(), {3: ValueError, interrupted: KeyboardInterrupt})
+    with pytest.raises(KeyboardInterrupt):
+        inputs.run(function)
     inputs.run(function)
-    assert (calls, inputs.answers()) == ([0, 1, 2, 2, 0, *[1] * 6, 2, 3, 3], [5, 2, 12, 14])
+    assert inputs.answers() == [1, 2, 3, 4]
+
+    if has_directory:
+        forget(inputs.job)
+        assert inputs.answers() == [1, 2, 3, 4]
+
+
+@only("frames")
+@pytest.mark.parametrize("failing", [0, 1])
+@pytest.mark.parametrize("interrupted", [None, 3])
+def test_counter_is_right_after_a_frame_has_failed_in_an_earlier_run(
+    inputs: Numbered, failing: int, interrupted: int | None
+) -> None:
+    inputs.fill(4)
+    counter = FrameCounter()
+    inputs.run(lambda frame: 1 / 0 if frame.number == failing else counter(frame), errors="warn")
+
+    function = breaking(counter, {interrupted: KeyboardInterrupt} if interrupted else {})
+    with contextlib.suppress(KeyboardInterrupt):
+        inputs.run(function)
+    inputs.run(function)
+    assert inputs.answers() == [1, 2, 3, 4]
+
+
+@only("frames")
+@pytest.mark.parametrize("limits", [[2, 2], [3, 1], [3, 3]])
+def test_counter_is_right_after_runs_with_a_limit(inputs: Numbered, limits: list[int]) -> None:
+    inputs.fill(4)
+    for limit in limits:
+        assert inputs.run(FrameCounter(), limit=limit).done == 0
+
+    inputs.run(FrameCounter())
+    assert inputs.answers() == [1, 2, 3, 4]
+
+
+@only("frames")
+@pytest.mark.parametrize("failing", [[2, 6], [3, 8, 9, 10]], ids=["once", "for good"])
+def test_counter_is_right_after_an_error_in_a_replay(inputs: Numbered, failing: list[int]) -> None:
+    inputs.fill(4)
+    inputs.run(breaking(FrameCounter(), dict.fromkeys(failing, ValueError)))
+    assert inputs.answers() == [1, 2, 3, 4]
+
+
+@only("frames")
+def test_video_fails_after_its_third_break_and_keeps_its_frames_meanwhile(inputs: Numbered) -> None:
+    inputs.fill(4)
+    function = breaking(FrameCounter(), dict.fromkeys([2, 6, 10], ValueError))
+    with pytest.raises(framedb.JobFailedError, match="3 times in the middle of the video"):
+        inputs.run(function)
+    assert inputs.answers() == [1, 2, 1, 2]
+
+    inputs.run(function)
+    assert inputs.answers() == [1, 2, 3, 4]
 
 
 @only("frames")

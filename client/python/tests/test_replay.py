@@ -9,11 +9,12 @@ from framedb._jobs.workers.replay import Replay
 
 
 def frame(index: int) -> Any:
-    return SimpleNamespace(index=index, follows=False, given=SimpleNamespace(_has_read_restarted=True))
+    return SimpleNamespace(index=index)
 
 
 def test_replay_waits_for_the_last_frame_of_a_failed_batch() -> None:
-    replay = Replay(is_allowed=True)
+    replay = Replay(left=1)
+    replay.has_lost_state = True
     replay.note_error(frame(4))
     replay.note_error(frame(5))
 

@@ -361,7 +361,7 @@ class FrameDB(BucketCalls, InstanceCalls, LinkCalls, CameraCalls):
         With `fps`, the objects are videos or pictures, and the function gets their frames: so many a second, or all
         for 0. `size`, such as "640x360", scales them. Both belong to the version. With `resume=False`, a video
         starts again after an error or an interruption, so that a tracker or a counter sees all its frames in a row.
-        It also starts again, once in each run, if the function reads `frame.restarted`.
+        It also starts again, up to twice in each run, if the function reads `frame.restarted`.
         With `rows`, they are tables, such as JSONL, CSV or Parquet, or an earlier job's results, and it gets the rows.
         `rows={"sheet": NAME}` chooses a workbook's sheet, and `rows={"format": "lines"}` takes each line of a text.
         The options "delimiter", "header", "quoting" and "encoding" replace what is otherwise guessed of a table.

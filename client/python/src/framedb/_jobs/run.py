@@ -7,6 +7,7 @@ import math
 import os
 import threading
 import traceback
+from collections import Counter
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
@@ -64,7 +65,7 @@ class Run:
         self.is_patient = "max_outage_ms" in hello  # also at the start
         self.version: str = hello.get("version", "")
         self.is_on_recordings = hello.get("folder") == "recordings/"
-        self.replayed: set[object] = set()  # the names of the videos that have begun again
+        self.replays: Counter[object] = Counter()  # how often each video has begun again, by its name
         self.broken: Message = {}  # what the end of the run says if this process has stopped itself
         self._pause = threading.Lock()  # is taken once
         self._first_failure = threading.Lock()  # is taken once

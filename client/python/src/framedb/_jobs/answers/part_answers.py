@@ -105,6 +105,8 @@ class Answers:
 
         self._states, self._places, self._occurrences = array("q"), array("q"), array("I")  # by the index of a part
         self._replaceable: set[int] = set()  # the indexes of the answered parts that get another call
+        self._withheld_index: int | None = None
+        self._withheld: tuple[bytes, float] | None = None  # its line, and when its call began
         self._functions: set[bytes] = set()
         self._size = 0  # of the result
         self._failed = 0
@@ -244,6 +246,16 @@ class Answers:
         """Open the answered parts again. Each keeps its answer until it gets another."""
         self._replaceable = {index for index, state in enumerate(self._states) if state >= 0}
 
+    def withhold(self, part: Part) -> None:
+        """Save no answer for a part until `release`. Only the first call counts, and its part must have none yet."""
+        if self._withheld_index is None:
+            self._withheld_index = part.index
+
+    def release(self) -> None:
+        if self._withheld:
+            self._saver.add(*self._withheld)
+        self._withheld = self._withheld_index = None
+
     def is_suspect(self, part: Part) -> bool:
         """Report whether a part has failed for an earlier worker, so that its failure says nothing about this one."""
         return self._states[part.index] == _SUSPECT
@@ -268,7 +280,12 @@ class Answers:
 
         if part.row:
             self._matcher.columns.note(part.argument._fields)
-        self._saver.add(b"%s%s%s}\n" % (head, self._describe_call(part, reads), fields), began)
+
+        saved = b"%s%s%s}\n" % (head, self._describe_call(part, reads), fields)
+        if part.index == self._withheld_index:
+            self._withheld = saved, began
+        else:
+            self._saver.add(saved, began)
 
     def _describe_call(self, part: Part, reads: str) -> bytes:
         call = self._calls.describe()

@@ -105,7 +105,7 @@ class PartLoop(Loop):
             executor.wait()
 
     def _due_replay(self) -> PartWorker | None:
-        return next((owner for owner in self._objects.all if owner.replay.is_due and owner.may_replay()), None)
+        return next((owner for owner in self._objects.all if owner.needs_replay()), None)
 
     def _fill(self) -> bool:
         """Give the executor the parts that it can use. Report whether further ones are on their way."""

@@ -24,7 +24,7 @@ from .loop import answer_unread
 from .part_counter import PartCounter
 from .part_crashes import CrashMarks
 from .part_failures import Failures
-from .replay import Replay
+from .replay import MAX_REPLAYS, TOO_MANY_BREAKS, Replay, is_break
 
 # Answers that have taken this many seconds are saved before their result. That is dropped if its file has changed.
 WORTH_SAVING = 0.25
@@ -48,7 +48,7 @@ class PartWorker:
         self.answers = Answers(kind, source_of(self.item, lease.fields, run.checkpoints is not None), self.saver)
         self.counter = PartCounter(connection, lease, self.answers)
         self.failures = Failures(kind.noun)
-        self.replay = Replay(kind.is_ordered and not run.trial and self.name not in run.replayed)
+        self.replay = Replay(MAX_REPLAYS - run.replays[self.name] if kind.is_ordered else 0)
         self.marks = CrashMarks(connection, lease, self.answers) if lease.is_alone and kind.resumes else None
 
         self.error: BaseException | None = None
@@ -97,14 +97,22 @@ class PartWorker:
 
     def may_replay(self) -> bool:
         """Report whether a replay could give the function an unbroken video."""
-        return self.replay.is_allowed and not self.answers.failed()
+        return self.replay.left > 0 and not self.answers.failed()
+
+    def needs_replay(self) -> bool:
+        """Report whether the video must begin again now."""
+        is_due = self.replay.is_due or (self.replay.has_lost_state and self._has_ended_pass())
+        return is_due and self.may_replay()
+
+    def _has_ended_pass(self) -> bool:
+        return self.is_read and not self.pending and not self.is_lost()
 
     def begin_replay(self) -> None:
         """Let the next pass call the function for the answered frames too."""
         note = f"{self.item.key} begins again after a break, because the function reads `restarted`"
         self._kind.calls.warn_once("replay", note)
-        self._run.replayed.add(self.name)
-        self.replay.end()
+        self._run.replays[self.name] += 1
+        self.replay.begin()
 
         self.saver.save()
         self.answers.replace_all()
@@ -154,6 +162,10 @@ class PartWorker:
 
     def add_answer(self, part: Part, reads: str, fields: bytes, began: float) -> bool:
         """Report whether the answer is kept. The function may have swallowed the error of reading its source."""
+        if self._kind.is_ordered and is_break(part, self.answers.is_suspect(part)):
+            self.replay.has_lost_state = True
+            self.answers.withhold(part)
+
         try:
             if reads not in ("", "n") and (error := self.item._read_error()):
                 raise error
@@ -169,6 +181,7 @@ class PartWorker:
     def fail_part(self, part: Part, cause: Message, good_start: int) -> None:
         """Give a part no further call. `good_start` is that of `Health`."""
         if self.answers.has_answer(part):  # from before a replay
+            self.replay.has_lost_state = True
             return
 
         self.answers.fail(part)
@@ -229,7 +242,10 @@ class PartWorker:
         self.counter.report()
 
         trial, failure = self._run.trial, self._failure()
-        is_finished = self.is_read and not self.pending and not self.is_lost()
+        is_finished = self._has_ended_pass() and not self.needs_replay()
+        if is_finished and not self._stays_broken():
+            self.answers.release()  # the video is right, or a failed frame makes the next worker find the break
+
         if is_finished and not failure and not self.item._read_error():
             self._send_whole()
             return
@@ -254,6 +270,11 @@ class PartWorker:
         else:
             self._fail(failure)
 
+    def _stays_broken(self) -> bool:
+        """Report whether each frame has an answer, but no replay is left to correct those after a break."""
+        has_all = self._has_ended_pass() and not self.answers.failed()
+        return has_all and self.replay.has_lost_state and not self.replay.left
+
     def _failure(self) -> Message | None:
         """Return the fields of the object's failure, as far as it has one by now."""
         error = self._read_error
@@ -262,11 +283,13 @@ class PartWorker:
             causes.append(self.failures.cause(count))
         if self.doubt:
             causes.append(self.doubt)
+        if is_broken := self._stays_broken():
+            causes.append({"message": TOO_MANY_BREAKS})
         if not causes:
             return None
 
         is_input_at_fault = error is None or (isinstance(error, Error) and error.code == "invalid_argument")
-        has_failed_calls = bool(self.doubt) or self.failures.has_failed_calls
+        has_failed_calls = bool(self.doubt) or self.failures.has_failed_calls or is_broken
         return {
             "message": "; ".join(cause["message"] for cause in causes),
             "traceback": causes[-1].get("traceback", ""),
