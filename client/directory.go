@@ -154,7 +154,8 @@ func (c *Client) JobOn(dir wire.Directory, name wire.JobName) *Job {
 }
 
 // SelectsFile reports whether a file with this path below the job's directory would be an input, by the last run of
-// the chain's first step. Ask it before you write results there.
+// the chain's first step. Ask it before you write results there. For a job on a bucket, give the key that a link
+// would give the file.
 func (j *Job) SelectsFile(ctx context.Context, name string) (bool, error) {
 	status, err := doJSON[wire.Job](ctx, j.client, j.request(http.MethodGet).with("counts", "false").with("file", name))
 	return status.SelectsFile, err

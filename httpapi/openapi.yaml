@@ -2539,7 +2539,7 @@ paths:
       parameters:
       - {name: counts, in: query, description: 'false gives only the folder and the version, which costs no listing', schema: {type: boolean, default: true}}
       - {name: scan, in: query, description: 'scan the directory first, for a job on one', schema: {type: boolean}}
-      - {name: file, in: query, description: 'a path below that directory, for `selects_file`', schema: {type: string}}
+      - {name: file, in: query, description: 'a path below that directory, or else the key of a linked file, for `selects_file`', schema: {type: string}}
       - {name: kind, in: query, description: the caller's kind for `file`, schema: {type: string}}
       - {name: include, in: query, description: the caller's patterns for `file`, schema: {type: array, items: {type: string}}}
       - {name: exclude, in: query, description: further patterns that leave out `file`, schema: {type: array, items: {type: string}}}

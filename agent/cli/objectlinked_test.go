@@ -54,6 +54,7 @@ func TestCommandsTakeLinkedFiles(t *testing.T) {
 		{"describe", testLinkedFilesAreNamed}, {"change", testLinkedFilesAreReadOnly}, {"copy", testLinkedFilesAreCopied},
 		{"resume", testLinkedDownloadResumes}, {"folder", testLinkedFolderIsDownloaded}, {"job", testJobGetsOriginals},
 		{"apply", testLinksAreApplied}, {"node", testNodeOfALinkStays}, {"order", testLinkNamesTheOrderOfArguments},
+		{"results", testResultsAddNoLinkedInput},
 	} {
 		t.Run(step.name, func(t *testing.T) {
 			fx.T = t
@@ -164,6 +165,35 @@ func testJobGetsOriginals(fx linkedFixture) {
 		}
 		if _, err := os.Lstat(string(path)); name == "alias.dat" && (filepath.Base(string(path)) != name || err == nil) {
 			fx.Errorf("got the path %q, want a temporary link with the key's name", path)
+		}
+	}
+}
+
+func testResultsAddNoLinkedInput(fx linkedFixture) {
+	origin := fx.TempDir()
+	if err := os.Mkdir(filepath.Join(origin, "small"), 0o700); err != nil {
+		fx.Fatal(err)
+	}
+	clitest.Write(fx.T, filepath.Join(origin, "small", "a.txt"), []byte("one"))
+	fx.Link("corpus", "own/", origin)
+	fx.run("job run corpus/own/small/ sizes --exclude *.jsonl -- wc -c", 0)
+
+	for name, want := range map[string]int{"small/out.csv": command.ExitConflict, "small/out.jsonl": 0, "out.csv": 0} {
+		out, err := os.Create(filepath.Join(origin, name))
+		if err != nil {
+			fx.Fatal(err)
+		}
+		defer out.Close()
+
+		var said strings.Builder
+		root := newRoot(&command.App{Program: "framedb", Terminal: func(any) bool { return false }}, "v1")
+		root.SetArgs([]string{"--addr", "unix://" + fx.Socket, "job", "results", "corpus", "sizes"})
+		root.SetOut(out)
+		root.SetErr(&said)
+
+		got := Execute(fx.Context(), root)
+		if got != want || (got != 0 && !strings.Contains(said.String(), "--exclude out.csv")) {
+			fx.Errorf("%s: got the exit code %d and %q, want %d", name, got, &said, want)
 		}
 	}
 }

@@ -36,7 +36,7 @@ type Job struct {
 	Kind    FileKind `json:"kind,omitempty"`
 	Include []string `json:"include,omitempty"`
 	Exclude []string `json:"exclude,omitempty"`
-	// SelectsFile answers a request that names a file of the Directory: it is true if that would be an input.
+	// SelectsFile answers a request that names a file of the Directory, or a linked one: it is true if that would be an input.
 	SelectsFile bool `json:"selects_file,omitempty"`
 	JobProgress
 	// Stopped says why the last run has stopped a worker as broken, and how that worker's last call has failed.

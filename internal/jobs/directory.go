@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/framedb/framedb/client/objects"
@@ -82,23 +83,33 @@ func (s *Service) Rescan(ctx context.Context, id ID, scope Scope) error {
 	return sel.pairs(ctx, func(pair) error { return nil })
 }
 
-// SelectsFile reports whether a file with this path below a job's directory would be an input. The last run of
-// the chain's first step decides, and so does the caller's selection for that step. A caller that selects all
-// may be a mere reader, so it adds only the files that have results.
+// SelectsFile reports whether a linked file would be an input. file is its path below a job's directory, or else its key.
+// The last run of the chain's first step decides, and so does the caller's selection for that step. A caller that
+// selects all may be a mere reader, so it adds only the files that have results.
 //
 // Errors: those of Status.
-func (s *Service) SelectsFile(ctx context.Context, id ID, name string, chosen wire.JobSelection) (bool, error) {
+func (s *Service) SelectsFile(ctx context.Context, id ID, file string, chosen wire.JobSelection) (bool, error) {
 	further := wire.JobSelection{Exclude: chosen.Exclude}
 	if err := checkSelection(chosen); err != nil {
 		return false, err
 	}
 	job, err := s.load(ctx, id)
-	if err != nil || !s.isOnDirectory(job) {
+	if err != nil {
 		return false, err
 	}
 
+	key := objects.Key(file)
+	if s.isOnDirectory(job) {
+		key = dirbucket.Folder + key
+	}
+	at := slices.IndexFunc(job.members, func(m *wire.PersistentInstance) bool { return s.cfg.Links.WouldShow(m.ID, key) })
+	if at < 0 {
+		return false, nil
+	}
+	bucket := s.bucket(job.members[at].ID)
+
 	first := &job.definition
-	earlier, err := s.bucket(id.Bucket).earlierSteps(ctx, first)
+	earlier, err := bucket.earlierSteps(ctx, first)
 	if len(earlier) > 0 {
 		first = earlier[len(earlier)-1]
 	}
@@ -106,9 +117,9 @@ func (s *Service) SelectsFile(ctx context.Context, id ID, name string, chosen wi
 	caller := first.selecting(chosen)
 	first = first.selecting(selectionFor(caller.files(), first.JobSelection))
 
-	key := objects.Key(dirbucket.Folder + name)
+	name, isBelow := strings.CutPrefix(string(key), jobwire.FirstKey(first.Folder))
 	switch {
-	case err != nil, !s.cfg.Links.WouldShow(id.Bucket, key), !isSelected(further, name):
+	case err != nil, !isBelow, !isSelected(further, name):
 		return false, err
 	case first.files().Match(name) && isSelected(first.JobSelection, name):
 		return true, nil
@@ -117,6 +128,6 @@ func (s *Service) SelectsFile(ctx context.Context, id ID, name string, chosen wi
 	}
 
 	results := []objects.Key{objects.Key(jobwire.ResultsFolder(first.Name)) + key, partialKey(first.Name, key)}
-	found, err := s.bucket(id.Bucket).findAll(ctx, results)
+	found, err := bucket.findAll(ctx, results)
 	return len(found) > 0, err
 }

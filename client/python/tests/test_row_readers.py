@@ -303,11 +303,8 @@ def test_export_of_files_changes_no_linked_input(table: Table, folder: Folder, t
         job.export(tmp_path)
     assert (tmp_path / "a.txt").read_text() == "two"
 
-    (tmp_path / "a.txt").write_text("ONE")
-    job.run(lambda item: item.text().upper())
-    (tmp_path / "a.txt.txt").write_text("not an input")
-    assert table.db.job(folder.path, job.name, exclude="*.txt.txt").export(tmp_path) == 2
-    assert (tmp_path / "a.txt.txt").read_text() == "ONE"
+    assert table.db.job(folder.path, job.name, exclude="*.txt").export(tmp_path) == 1
+    assert (tmp_path / "a.txt").read_text() == "ONE"
 
 
 def test_missing_values_of_pandas_are_stored_as_null(table: Table, folder: Folder, tmp_path: Path) -> None:
@@ -319,16 +316,34 @@ def test_missing_values_of_pandas_are_stored_as_null(table: Table, folder: Folde
     assert [(row["when"], row["count"]) for row in job.table().to_pylist()] == [(None, None)]
 
 
-@pytest.mark.parametrize("name", ["out.csv", "out.jsonl", "out.parquet"])
-def test_export_replaces_an_earlier_one_among_its_inputs(
-    table: Table, folder: Folder, tmp_path: Path, name: str
-) -> None:
+@pytest.mark.parametrize("name", ["out.csv", "out.jsonl", "sub/out.parquet", "files/"])
+def test_export_adds_no_input_to_a_link(table: Table, folder: Folder, tmp_path: Path, name: str) -> None:
     (tmp_path / "a.csv").write_text("text\na\n")
     table.db.create_link(folder.path, tmp_path.resolve())
+    table.job().run(lambda row: {"n": 1})
+    step = table.db.job(table.job(), f"{folder.name}-next", rows=True)
+    step.run(lambda row: {"n": 2})
 
-    for rows in 1, 2:
-        table.job().run(lambda row: {"n": 1})
-        assert table.job().export(tmp_path / name) == rows
+    for job in table.job(), step:
+        with pytest.raises(framedb.InvalidArgumentError, match=r"would be an input.*exclude="):
+            job.export(f"{tmp_path}/{name}")
+        assert job.export(f"{tmp_path}/.hidden/{name}") == 1
+
+    assert table.job().run(lambda row: {"n": 1}).done == 1
+
+
+def test_export_may_go_below_a_link_and_beside_the_folder_of_its_job(
+    table: Table, folder: Folder, tmp_path: Path
+) -> None:
+    (tmp_path / "in").mkdir()
+    (tmp_path / "in/a.csv").write_text("text\na\n")
+    table.db.create_link(folder.path, tmp_path.resolve())
+    job = table.db.job(f"{folder.path}in/", folder.name, rows=True)
+    job.run(upper)
+
+    assert job.export(tmp_path / "out.csv") == 1
+    with pytest.raises(framedb.InvalidArgumentError, match="would be an input"):
+        job.export(tmp_path / "in/out.csv")
 
 
 @pytest.mark.parametrize("inputs", ["rows", "frames"], indirect=True)

@@ -10,6 +10,8 @@ import (
 	"log/slog"
 	"mime"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -153,21 +155,50 @@ func printJobResults(ctx context.Context, s *command.Session, args []string, fla
 // checkOutputIsNoInput fails if the shell has sent the output to a file that the next run would process.
 func checkOutputIsNoInput(ctx context.Context, s *command.Session, job *client.Job, target command.JobTarget) error {
 	out, isFile := s.Out.(*os.File)
-	if !isFile || target.Path == "" {
+	if !isFile {
+		return nil
+	}
+	if info, err := out.Stat(); err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
 
 	path, _ := os.Readlink(fmt.Sprintf("/proc/self/fd/%d", out.Fd())) // only Linux has it
-	name, isBelow := strings.CutPrefix(path, target.Path+"/")
-	if !isBelow {
-		return nil
+	var names []string
+	if target.Path == "" {
+		names = linkedKeys(ctx, s, target.Bucket, path)
+	} else if name, isBelow := strings.CutPrefix(path, target.Path+"/"); isBelow {
+		names = []string{name}
 	}
 
-	if isInput, _ := job.SelectsFile(ctx, name); !isInput { // reading the results reports any error
-		return nil
+	for _, name := range names {
+		if isInput, _ := job.SelectsFile(ctx, name); !isInput { // reading the results reports any error
+			continue
+		}
+
+		pattern := name
+		if target.Path == "" { // a key is no path below the job's folder
+			pattern = filepath.Base(name)
+		}
+		return wire.Errorf(wire.CodeConflict, "the next run would take the output for an input: delete %s and write to another directory, "+
+			"or run the job with --exclude %[1]s", command.Printable(shell.Quote(pattern)))
 	}
-	return wire.Errorf(wire.CodeConflict, "the next run would take the output for an input: delete %s and write to another directory, "+
-		"or run the job with --exclude %[1]s", command.Printable(shell.Quote(name)))
+	return nil
+}
+
+// linkedKeys returns the keys that the links of a bucket or a set give a local file. A narrow token sees no origins.
+func linkedKeys(ctx context.Context, s *command.Session, name wire.FrameDBID, path string) (keys []string) {
+	buckets, _ := s.Client.BucketsNamed(ctx, name) // reading the results reports any error
+	for _, bucket := range buckets {
+		for _, link := range bucket.Links {
+			origin, err := filepath.EvalSymlinks(link.Origin)
+			if below, isBelow := strings.CutPrefix(path, origin+"/"); isBelow && err == nil && filepath.IsAbs(link.Origin) {
+				keys = append(keys, link.Folder+below)
+			}
+		}
+	}
+
+	slices.Sort(keys)
+	return slices.Compact(keys)
 }
 
 func printResultLines(ctx context.Context, s *command.Session, job *client.Job, target command.JobTarget, flags resultsFlags) error {

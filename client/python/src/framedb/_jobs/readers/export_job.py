@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import urlencode
 
-from ..._errors import ConflictError, Error, invalid
+from ..._errors import ConflictError, Error, PermissionDeniedError, invalid
 from ..._transport.client import Client
 from ..._transport.client import path as route_of
 from ..chain import first_key
@@ -75,17 +75,18 @@ class JobExport:
     def _write_files(self, results: Iterator[Result], folder: Path) -> int:
         exists = os.path.lexists(folder)
         symlinks = self._symlinks_into(folder) if exists else {}
-        links = functools.cache(self._links)
 
         def is_refused(file: Path, data: bytes) -> bool:
+            if self._is_input(file):
+                return True
             if self.directory:
-                return self._is_input(file) or self._is_behind_symlink(file, symlinks)
+                return self._is_behind_symlink(file, symlinks)
 
-            # An earlier export below a link may be an input by now. Writing the same bytes again loses nothing.
+            # Writing the same bytes again loses nothing, so a narrow token may repeat its export.
             if not file.is_file() or _has_content(file, data):
                 return False
             with _refusing_unless_listed(file):
-                return self._is_linked_input(file, links())
+                return self._is_linked_input(file)
 
         return export_files(self._with_relative_paths(results), folder, is_refused)
 
@@ -107,7 +108,7 @@ class JobExport:
             if self.directory:
                 is_input = self._is_input(file) or self._is_behind_symlink(file, self._symlinks_into(file))
             else:
-                is_input = self._is_linked_input(file, self._links())
+                is_input = self._is_linked_input(file)
 
         if is_input and not is_export():
             raise invalid("path", f"{str(file)!r} is an input of the job, and would be lost: {self._remedy(file)}")
@@ -121,14 +122,27 @@ class JobExport:
     def _remedy(self, file: Path) -> str:
         return f"give another path, or if the job should not read it, give the job exclude={file.name!r}"
 
-    def _links(self) -> list[Message]:
-        buckets = self.client.request("GET", route_of("buckets", self.bucket)).json()
-        return [link for bucket in buckets for link in bucket.get("links", ())]
+    @functools.cached_property
+    def _links(self) -> set[tuple[str, str]] | Error:
+        """The folder and the real origin of each linked directory, or the refusal that a narrow token gets."""
+        try:
+            buckets = self.client.request("GET", route_of("buckets", self.bucket)).json()
+        except PermissionDeniedError as e:
+            return e
 
-    def _is_linked_input(self, file: Path, links: list[Message]) -> bool:
+        links = [(link["folder"], link.get("origin", "")) for bucket in buckets for link in bucket.get("links", ())]
+        return {(folder, os.path.realpath(origin)) for folder, origin in links if origin.startswith("/")}
+
+    def _linked_keys(self, file: Path) -> set[str]:
+        """Return the keys that the bucket's links give a file, as far as this token sees them."""
+        links = () if isinstance(self._links, Error) else self._links
+        return {folder + name for folder, origin in links for name in _names_below(origin, file)}
+
+    def _is_linked_input(self, file: Path) -> bool:
         """Report whether a link of the bucket shows a file as an input."""
-        keys = [link["folder"] + name for link in links for name in _names_below(link.get("origin", ""), file)]
-        return any(list(self.list_inputs(Reading.listing("all", key=key))) for key in keys)
+        if isinstance(self._links, Error):
+            raise self._links
+        return any(list(self.list_inputs(Reading.listing("all", key=key))) for key in self._linked_keys(file))
 
     def _is_behind_symlink(self, file: Path, symlinks: dict[str, list[str]]) -> bool:
         """Report whether an input leads to a file. Each symlink to this file costs a request."""
@@ -166,7 +180,8 @@ class JobExport:
 
     def _is_input(self, file: Path) -> bool:
         """Report whether the next run would process a file."""
-        return any(map(self._selects, _names_below(self.directory, file)))
+        names = _names_below(self.directory, file) if self.directory else self._linked_keys(file)
+        return any(map(self._selects, names))
 
     def _selects(self, name: str) -> bool:
         query = {"counts": "false", "file": os.fsencode(name), **self.selection}
