@@ -11,6 +11,7 @@ import (
 	"github.com/framedb/framedb/internal/frames/framekeys"
 	"github.com/framedb/framedb/internal/frames/redismaster"
 	"github.com/framedb/framedb/internal/frames/resp"
+	"github.com/framedb/framedb/internal/replication/replicawait"
 )
 
 // minDataRate is the least rate at which Redis must take named data, in bytes per second.
@@ -86,31 +87,62 @@ func dataArgs(changes []wire.NamedData) (removed, added string, values [][]byte)
 
 // callForward calls group_forward with the values of its data.
 func (st Store) callForward(ctx context.Context, args []string, values [][]byte) (reply any, err error) {
-	if len(values) == 0 {
+	var size int64
+	for _, value := range values {
+		size += int64(len(value))
+	}
+
+	wait := replicawait.Wait{}.OfWrite(st.master, size)
+	if len(values) == 0 && !wait.IsNeeded() {
 		return st.call(ctx, fnForward, args)
 	}
 
-	timeout := redismaster.StallTimeout
-	for _, value := range values {
-		timeout += time.Duration(len(value)) * time.Second / minDataRate
-	}
-
+	timeout := redismaster.StallTimeout + time.Duration(size)*time.Second/minDataRate
 	err = st.master.Do(ctx, true, func(cn *redismaster.Conn) (err error) {
 		end := cn.Within(ctx, timeout)
 		reply, err = Library.Invoke(cn, fnForward, func(command, target string) (any, error) {
-			call := append([]string{command, target, "0"}, args...)
-			reply, err := callWithKeys(cn, call, values)
-			if resp.CodeOf(err) == "OOM" {
-				return callWithArgs(cn, call, values)
-			}
-			return reply, err
+			return callWithValues(cn, append([]string{command, target, "0"}, args...), values)
 		})
 		if !end() {
 			cn.Broken = true
 		}
-		return err
+		if err != nil || reply == replyUnplanned || !wait.IsNeeded() {
+			return err
+		}
+		return awaitReplicas(ctx, cn, wait, reply == replyNotHeld)
 	})
 	return reply, err
+}
+
+// awaitReplicas follows a forward on cn. If the master changes meanwhile, its error makes the
+// caller repeat the forward on the new master.
+func awaitReplicas(ctx context.Context, cn *redismaster.Conn, wait replicawait.Write, isRepetition bool) error {
+	if isRepetition { // it has written nothing; see replicawait.Channel
+		err := cn.WithContext(ctx, func() error {
+			cn.Command("PUBLISH", replicawait.Channel, "")
+			_, err := cn.Replies(1)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+
+	err := cn.AwaitReplicas(ctx, wait)
+	if replicawait.IsUnconfirmed(err) {
+		return redismaster.Final(err)
+	}
+	return err
+}
+
+// callWithValues sends a call with its named data, if it has any.
+func callWithValues(cn *redismaster.Conn, call []string, values [][]byte) (any, error) {
+	if len(values) > 0 {
+		if reply, err := callWithKeys(cn, call, values); resp.CodeOf(err) != "OOM" {
+			return reply, err
+		}
+	}
+	return callWithArgs(cn, call, values)
 }
 
 // callWithKeys passes values in keys that exist only within a transaction. Lua would copy arguments twice.

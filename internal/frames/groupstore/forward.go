@@ -26,6 +26,12 @@ const (
 	fnTendOrder redismaster.Function = "group_tend_order"
 )
 
+// The replies of group_forward that has changed nothing.
+const (
+	replyNotHeld   int64 = 0
+	replyUnplanned int64 = -1
+)
+
 // NamesPrefix and a descriptor's ID name the set of the frames that were forwarded with that
 // descriptor. The set expires after NamesTTL, unless the agent that keeps the pixels renews it.
 const (
@@ -58,8 +64,9 @@ type Forwarding struct {
 // Forward acknowledges a frame that the consumer holds, and announces it under the name of a stage's
 // source. A frame that was deleted or overwritten counts as lost instead. Forward ignores other marks,
 // so it is idempotent. A full cluster refuses only new data, and only while frames wait for the stage's readers.
+// It waits for replicas as a frame's write does, also when it is repeated.
 //
-// Errors: ErrUnplanned, ErrOverloaded (nothing has changed).
+// Errors: ErrUnplanned, ErrOverloaded (nothing has changed), and one for [replicawait.IsUnconfirmed].
 func (st Store) Forward(ctx context.Context, m Consumer, f Forwarding) error {
 	removed, added, values := dataArgs(f.Data)
 	args := []string{
@@ -68,7 +75,7 @@ func (st Store) Forward(ctx context.Context, m Consumer, f Forwarding) error {
 	}
 
 	reply, err := st.callForward(ctx, args, values)
-	if reply == int64(-1) {
+	if reply == replyUnplanned {
 		return ErrUnplanned
 	}
 	return err
