@@ -9,6 +9,7 @@ import sys
 import threading
 from pathlib import Path
 
+import numpy as np
 import pytest
 from agents import eventually
 
@@ -76,6 +77,20 @@ def test_failures_are_returned_and_logged(compat: FrameDB, source: str, caplog: 
     assert not compat.get_frames_async(source, ["a"], {}, print)[0]
     compat.set_output_serializer(lambda outputs: (False, outputs))
     assert not compat.push_sync(connection(compat, source), {"a": b"b"})[0]  # type: ignore[arg-type]
+
+
+@pytest.mark.parametrize("value", [np.zeros(2000), {"boxes": [np.zeros(2000)]}, object(), io.BytesIO(b"pixels")])
+def test_value_whose_text_lacks_its_data_is_refused(compat: FrameDB, source: str, value: object) -> None:
+    outputs = {f"{source}:bytes": b"b", f"{source}:other": value}
+    success, message = compat.push_sync(connection(compat, source), outputs)  # type: ignore[arg-type]
+    assert (success, "set_output_serializer" in message) == (False, True)
+    assert compat.get_frames_from(source, list(outputs)) == (True, [None, None])
+
+
+def test_plain_values_are_stored_as_text(compat: FrameDB, source: str) -> None:
+    outputs = {f"{source}:a": np.int64(2), f"{source}:b": 0.5, f"{source}:c": {"cars": [1, None, "x"]}}
+    assert compat.push_sync(connection(compat, source), outputs)[0]  # type: ignore[arg-type]
+    assert compat.get_frames_from(source, list(outputs)) == (True, [b"2", b"0.5", b"{'cars': [1, None, 'x']}"])
 
 
 def test_callbacks_receive_caller_arguments(compat: FrameDB, source: str) -> None:

@@ -10,9 +10,11 @@ import queue
 import threading
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import fields
+from numbers import Number
 from typing import Any
 
 import framedb
+from framedb._errors import invalid
 from framedb._frames.data import Data
 from framedb._frames.decrements import Decrementer, checked, split
 from framedb._frames.delete_channel import DeleteChannel
@@ -34,10 +36,25 @@ class RedisConn:
 
     def store(self, outputs: Mapping[str, Any]) -> None:
         """Store all values or none."""
-        self._data.store(self.source, {k: v if isinstance(v, _BYTES) else str(v).encode() for k, v in outputs.items()})
+        self._data.store(self.source, {key: _encode(key, value) for key, value in outputs.items()})
 
 
-_BYTES = (bytes, bytearray, memoryview)
+def _encode(key: str, value: Any) -> bytes | bytearray | memoryview:
+    if isinstance(value, (bytes, bytearray, memoryview)):
+        return value
+    if not _is_plain(value):
+        reason = f"the {type(value).__name__} of {key!r:.100} cannot be stored as text"
+        raise invalid("outputs", f"{reason}: give bytes, or convert it with set_output_serializer")
+    return str(value).encode()
+
+
+def _is_plain(value: Any) -> bool:
+    """Report whether a value's text has all its data. That of an array is shortened, and most objects have none."""
+    if isinstance(value, dict):
+        return all(map(_is_plain, value.items()))
+    if isinstance(value, (list, tuple)):
+        return all(map(_is_plain, value))
+    return value is None or isinstance(value, (str, bytes, Number))
 
 
 class FrameDB:
