@@ -246,7 +246,31 @@ func TestBucketSetCoversItsNodes(t *testing.T) {
 	fx.wantBuckets("archive-n1 archive n1 removing", "archive-n2 archive n2 removing")
 }
 
-// Without --external-database, storage update means the default database, which is not the bucket's.
+func TestUpdateOfAddressesKeepsTheOtherSettingsOfTheConnection(t *testing.T) {
+	fx := newBucketFixture(t)
+	fx.create("corpus --external db1:4000 --external-user ada --external-database one --external-tls")
+	fx.run("storage create rows --wait 1ms --external db1:4000 --external-user ada --external-database two --external-tls", 5)
+
+	for _, c := range []struct {
+		line string
+		want wire.ExternalStorage
+	}{
+		{"bucket update corpus --external db2:4000", wire.ExternalStorage{Address: "db2:4000", User: "ada", Database: "one", TLS: true}},
+		{"storage update corpus --external db3:4000", wire.ExternalStorage{Address: "db3:4000", User: "ada", Database: "one", TLS: true}},
+		{"storage update rows --external db2:4000", wire.ExternalStorage{Address: "db2:4000", User: "ada", Database: "two", TLS: true}},
+		{
+			"storage update rows --external db2:4000 --external-user bob --external-database three --external-tls=false",
+			wire.ExternalStorage{Address: "db2:4000", User: "bob", Database: "three"},
+		},
+	} {
+		fx.run(c.line+" --wait 1ms", 5)
+		got, err := fx.Client().PersistentInstance(t.Context(), wire.FrameDBID(strings.Fields(c.line)[2]))
+		if err != nil || *got.External != c.want {
+			t.Errorf("%s: got %+v and %v, want %+v", c.line, got.External, err, c.want)
+		}
+	}
+}
+
 func TestBucketKeepsItsDatabaseAtOtherAddresses(t *testing.T) {
 	fx := newBucketFixture(t)
 	fx.create("corpus --external db1:4000")

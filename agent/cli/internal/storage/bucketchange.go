@@ -206,6 +206,13 @@ for confirmation if stdin is a terminal.`,
 			}
 
 			name := wire.FrameDBID(args[0])
+			if u.External != nil {
+				members, err := s.Client.BucketsNamed(ctx, name)
+				if err != nil {
+					return err
+				}
+				keepConnection(s.Cmd, u.External, &members[0].PersistentInstance)
+			}
 			if u.Expire != nil {
 				if err := confirmRules(ctx, s, name, u.Expire); err != nil {
 					return err

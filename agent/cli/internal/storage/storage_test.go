@@ -16,6 +16,7 @@ func TestStorageSendsRequestedSpec(t *testing.T) {
 	t.Parallel()
 	f := newFakeAPI(t)
 	f.Answer("POST /v1/storage", clitest.Stored("archive", wire.PhaseReady))
+	f.Answer("GET /v1/storage/archive", clitest.Stored("archive", wire.PhaseReady))
 	f.Answer("PATCH /v1/storage/archive", clitest.Stored("archive", wire.PhaseReady))
 	file := filepath.Join(t.TempDir(), "p")
 	if err := os.WriteFile(file, []byte(`{"tikv": {"a": 1}}`), 0o600); err != nil {

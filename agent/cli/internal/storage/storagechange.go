@@ -253,12 +253,44 @@ Parameters for a kind of server replace its previous ones; {} removes them.`,
 			if u == (wire.UpdateStorage{}) {
 				return command.Usagef(s.Cmd, "give at least one setting to change")
 			}
+			if u.External != nil {
+				old, err := s.Client.PersistentInstance(ctx, wire.FrameDBID(args[0]))
+				if err != nil {
+					return err
+				}
+				keepConnection(s.Cmd, u.External, &old)
+			}
 			return updateStorage(ctx, s, "changing", args[0], u, o.wait)
 		}),
 	}
 	o.add(cmd)
 	cmd.Flags().BoolVar(&o.noBackup, "no-backup", false, "stop scheduled backups; existing ones are kept")
 	return cmd
+}
+
+// keepConnection fills in the settings of an external database whose flags were left out, because the API replaces
+// them all. Otherwise new addresses would switch TLS off, or lead to another database.
+func keepConnection(cmd *cobra.Command, external *wire.ExternalStorage, old *wire.PersistentInstance) {
+	if old.External == nil { // the API refuses the change
+		return
+	}
+
+	given := cmd.Flags().Changed
+	if !given("external-user") {
+		external.User = old.External.User
+	}
+
+	// The API keeps a bucket's database. It refuses to share the default one only if that is not named.
+	if !given("external-database") && old.Bodies == nil && old.External.Database != wire.DefaultDatabase {
+		external.Database = old.External.Database
+	}
+
+	if !given("external-tls") && !given("external-ca") {
+		external.TLS = old.External.TLS
+	}
+	if external.TLS && !given("external-ca") {
+		external.CA = old.External.CA
+	}
 }
 
 func updateStorage(ctx context.Context, s *command.Session, verb, id string, u wire.UpdateStorage, wait time.Duration) error {
