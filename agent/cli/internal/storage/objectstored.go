@@ -2,6 +2,8 @@ package storage
 
 import (
 	"context"
+	"slices"
+	"sort"
 	"strings"
 
 	"github.com/framedb/framedb/agent/cli/internal/command"
@@ -15,33 +17,49 @@ const listedPerKey = 20
 // storedAmong returns the objects that have these keys, which begin with the prefix. It may return others too.
 // Its cost follows the number of keys, however many objects the folder has.
 func storedAmong(ctx context.Context, at command.ObjectStore, prefix string, keys []objects.Key) (map[objects.Key]objects.Info, error) {
-	limit := max(listedPerKey*len(keys), objects.MaxPage)
-	if at.Row == nil { // it may be a cluster, whose listing has no order
-		limit = -1
+	stored := map[objects.Key]objects.Info{}
+	note := func(list []objects.Info) {
+		for _, o := range list {
+			if !o.IsFrame() {
+				stored[o.Key] = o
+			}
+		}
 	}
 
-	stored := map[objects.Key]objects.Info{}
-	list, hasMore, err := objectdir.List(ctx, at.Store, prefix, limit, objects.Info.IsFrame)
-	for _, o := range list {
-		stored[o.Key] = o
-	}
-	if err != nil || !hasMore {
+	if at.Row == nil { // it may be a cluster, whose listing has no order
+		list, _, err := objectdir.List(ctx, at.Store, prefix, -1, objects.Info.IsFrame)
+		note(list)
 		return stored, err
 	}
 
-	for _, key := range keys {
-		if key <= list[len(list)-1].Key || key.Validate() != nil {
-			continue
+	isInvalid := func(key objects.Key) bool { return key.Validate() != nil }
+	keys = slices.DeleteFunc(slices.Sorted(slices.Values(keys)), isInvalid)
+
+	// The first page settles a small folder. A later one begins at the next key, and is short where the keys are sparse.
+	for opts := (objects.ListOptions{Prefix: prefix}); len(keys) > 0; {
+		page, err := at.List(ctx, opts)
+		note(page.Objects)
+		if err != nil || page.Next == "" {
+			return stored, err
+		}
+
+		settled := 0
+		if n := len(page.Objects); n > 0 {
+			settled = sort.Search(len(keys), func(i int) bool { return keys[i] > page.Objects[n-1].Key })
+		}
+		if keys = keys[settled:]; len(keys) == 0 {
+			break
 		}
 
 		// Unlike Stat, a listing also describes a damaged object.
-		first, _, err := objectdir.List(ctx, at.Store, string(key), 1, objects.Info.IsFrame)
+		first, _, err := objectdir.List(ctx, at.Store, string(keys[0]), 1, objects.Info.IsFrame)
 		if err != nil {
 			return nil, err
 		}
-		for _, o := range first {
-			stored[o.Key] = o
-		}
+		note(first)
+
+		opts.After, opts.Limit = string(keys[0]), min(listedPerKey*(1+settled), objects.MaxPage)
+		keys = keys[1:]
 	}
 	return stored, nil
 }
