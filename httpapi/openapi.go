@@ -2,10 +2,11 @@ package httpapi
 
 import (
 	_ "embed"
+	"encoding/json"
 	"sync"
 
 	"github.com/gin-gonic/gin"
-	"github.com/goccy/go-yaml"
+	"go.yaml.in/yaml/v3"
 
 	"github.com/framedb/framedb/httpapi/internal/web"
 )
@@ -19,9 +20,17 @@ var openapiYAML []byte
 // openapiPage serves the document as JSON. It converts lazily, because most agents never
 // get this request.
 func openapiPage() web.Handler {
-	document := sync.OnceValues(func() ([]byte, error) { return yaml.YAMLToJSON(openapiYAML) })
+	document := sync.OnceValues(openapiJSON)
 	return func(*gin.Context) (web.Reply, error) {
 		b, err := document()
 		return web.Reply{ContentType: web.ContentJSON, Raw: b}, err
 	}
+}
+
+func openapiJSON() ([]byte, error) {
+	var document map[string]any
+	if err := yaml.Unmarshal(openapiYAML, &document); err != nil {
+		return nil, err
+	}
+	return json.Marshal(document)
 }
