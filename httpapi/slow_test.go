@@ -31,9 +31,14 @@ func newPipes() *pipes { return &pipes{conns: make(chan net.Conn), closed: make(
 
 func (p *pipes) dial() net.Conn {
 	ours, theirs := net.Pipe()
-	p.conns <- theirs
+	p.conns <- serverEnd{theirs}
 	return ours
 }
+
+// serverEnd lets the client see the end at once, as TCP does, while the server lingers before it closes.
+type serverEnd struct{ net.Conn }
+
+func (e serverEnd) CloseWrite() error { return e.Close() }
 
 func (p *pipes) Accept() (net.Conn, error) {
 	select {
