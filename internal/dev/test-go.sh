@@ -23,16 +23,17 @@ esac
 
 # Many tests wait for elections and failovers, so more run at once than there are cores.
 : "${PACKAGES_AT_ONCE:=$(($(nproc) + 1))}" "${TESTS_AT_ONCE:=$(($(nproc) + 1))}"
-go_test=("$here/cpu-time.sh" go test -json -vet=off -timeout 60m -exec "'$here/cpu-time.sh'" # `make lint` vets
+go_test=("$here/cpu-time.sh" go test -json -vet=off -timeout 60m -exec "env -u GOEXPERIMENT '$here/cpu-time.sh'" # `make lint` vets
   -parallel "$TESTS_AT_ONCE" -p "$PACKAGES_AT_ONCE")
 [ "${RACE:-0}" != 0 ] || exec "${go_test[@]}" "${chosen[@]}" "${packages[@]}"
 
 # By default, the detector sleeps for a second before a process exits, maps its memory anew for each large buffer,
 # and checks each pixel inside Go's JPEG codec, and each byte inside SQLite.
 # SQLite's driver must stay checked. It uses sync.Map, and the linker may give its unchecked copy of that code to all packages.
+# Unchecked code would use the specialized allocators, which do not tell the detector that memory is new. What tests build needs no such setting.
 unchecked=(-gcflags=image/jpeg=-race=false -gcflags=modernc.org/...=-race=false -gcflags=modernc.org/sqlite=)
 status=0
-CGO_ENABLED=1 GORACE='atexit_sleep_ms=0 clear_shadow_mmap_threshold=1073741824' \
+CGO_ENABLED=1 GOEXPERIMENT=nosizespecializedmalloc GORACE='atexit_sleep_ms=0 clear_shadow_mmap_threshold=1073741824' \
   "${go_test[@]}" -race "${unchecked[@]}" "${chosen[@]}" "${packages[@]}" || status=$?
 
 # That has left out the files with the constraint !race. Their tests run now, and no others.
