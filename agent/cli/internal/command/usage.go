@@ -82,6 +82,9 @@ func FlagError(cmd *cobra.Command, err error) error {
 	switch bad.GetFlag().Value.Type() {
 	case "int", "int64":
 		remedy = "give a whole number"
+		if _, err := strconv.ParseInt(bad.GetValue(), 0, 64); errors.Is(err, strconv.ErrRange) {
+			remedy = "that is out of range"
+		}
 	case "float64":
 		remedy = "give a number, such as 5 or 0.5"
 	case "uint64":
@@ -92,9 +95,6 @@ func FlagError(cmd *cobra.Command, err error) error {
 		remedy = "give true or false"
 	case "stringSlice":
 		remedy = "give values separated by commas"
-	}
-	if errors.Is(err, strconv.ErrRange) {
-		remedy = "that is out of range"
 	}
 	return Usagef(cmd, "--%s %s: %s", name, Quoted(bad.GetValue()), remedy)
 }
