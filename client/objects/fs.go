@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,20 +15,22 @@ import (
 )
 
 // FS returns the objects as a read-only file system, in which a key is a path. It implements
-// fs.ReadDirFS, fs.ReadFileFS and fs.StatFS, and is safe for concurrent use. ctx applies to all its calls and files.
+// fs.GlobFS, fs.ReadDirFS, fs.ReadFileFS and fs.StatFS, and is safe for concurrent use. ctx applies to
+// all its calls and files.
 //
 // A file implements io.ReaderAt and io.Seeker, and the Sys method of its fs.FileInfo returns its Info.
 // It only ever reads the version that was opened. A file of up to 256 KiB is held in memory. For a
 // larger one, a Read that has begun continues as a Reader does, but ReadAt and the first Read at a
 // position return ErrConflict once the object is replaced or deleted.
 //
-// A directory exists while a key begins with its path and a slash. Some objects are left out, and
-// only All lists them:
+// A directory exists while a key begins with its path and a slash. Directories omit frames. In a
+// cluster, they may omit values of other programs until the next Sweep, as ListSorted does.
 //
-//   - A key that fs.ValidPath refuses, such as "/a", "a//b" or "a/", has no file.
-//   - The object "a" hides the directory of "a/b" in listings. "a/b" can still be opened.
-//   - Directories omit frames. In a cluster, they may omit values of other programs until the next
-//     Sweep, as ListSorted does.
+// A directory cannot show the following objects, which only All lists. ReadDir then returns the other
+// entries together with ErrConflict, so fs.WalkDir and fs.Glob fail too.
+//
+//   - A key that fs.ValidPath refuses, such as "/a" or "a//b". An empty "a/" only marks its directory.
+//   - "a/b", if there is an object "a". Both can still be opened.
 //
 // Errors are of type *fs.PathError. Only a missing object is fs.ErrNotExist. A missing instance is
 // ErrNotFound, and ErrForbidden is also fs.ErrPermission.
@@ -39,6 +42,7 @@ type fileSystem struct {
 }
 
 var (
+	_ fs.GlobFS     = (*fileSystem)(nil)
 	_ fs.ReadDirFS  = (*fileSystem)(nil)
 	_ fs.ReadFileFS = (*fileSystem)(nil)
 	_ fs.StatFS     = (*fileSystem)(nil)
@@ -120,6 +124,13 @@ func (f *fileSystem) ReadDir(name string) ([]fs.DirEntry, error) {
 	return children, nil
 }
 
+// Glob fails if it cannot list a directory. Without this method, fs.Glob would skip that directory.
+func (f *fileSystem) Glob(pattern string) ([]string, error) {
+	search := &globSearch{fsys: f}
+	matches, err := fs.Glob(search, pattern)
+	return matches, cmp.Or(err, search.failure)
+}
+
 // find returns the object that has this name, or else the folder.
 func (f *fileSystem) find(name string) (Entry, error) {
 	if !fs.ValidPath(name) {
@@ -147,8 +158,10 @@ func (f *fileSystem) findFolder(name string) (Entry, error) {
 	return Entry{}, fs.ErrNotExist
 }
 
-// children returns the entries of a directory, sorted by name.
+// children returns the entries of a directory, sorted by name. If the directory cannot show an object,
+// it returns the other entries with an error.
 func (f *fileSystem) children(dir string) ([]fs.DirEntry, error) {
+	var hidden error
 	byName := map[string]Entry{}
 	for entry, err := range f.list(dir, MaxPage) {
 		if err != nil {
@@ -156,10 +169,22 @@ func (f *fileSystem) children(dir string) ([]fs.DirEntry, error) {
 		}
 
 		name := strings.TrimSuffix(strings.TrimPrefix(string(entry.Key), prefixOf(dir)), "/")
-		if name == "" || entry.Key.Validate() != nil {
+		if entry.Key.Validate() != nil {
 			continue
 		}
-		if _, isTaken := byName[name]; !isTaken || !entry.IsFolder { // an object hides a folder, as in find
+		if name == "" {
+			if entry.IsFolder || entry.Size > 0 {
+				hidden = errHidden(dir, "%q is not a valid path", entry.Key)
+			}
+			continue
+		}
+
+		other, isTaken := byName[name]
+		if isTaken && other.IsFolder != entry.IsFolder {
+			key := prefixOf(dir) + name
+			hidden = errHidden(dir, "the object %q hides the folder %q", key, key+"/")
+		}
+		if !isTaken || !entry.IsFolder { // an object hides a folder, as in find
 			byName[name] = entry
 		}
 	}
@@ -168,7 +193,11 @@ func (f *fileSystem) children(dir string) ([]fs.DirEntry, error) {
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		children = append(children, fs.FileInfoToDirEntry(fileInfo{byName[name]}))
 	}
-	return children, nil
+	return children, hidden
+}
+
+func errHidden(dir, format string, args ...any) error {
+	return pathError("readdir", dir, wire.Errorf(wire.CodeConflict, format+": rename it, or list the keys with Store.All", args...))
 }
 
 // list yields the objects and folders directly below a directory.

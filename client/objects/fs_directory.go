@@ -1,6 +1,8 @@
 package objects
 
 import (
+	"cmp"
+	"errors"
 	"io"
 	"io/fs"
 	"path"
@@ -13,6 +15,7 @@ type directory struct {
 	name   string
 	listed bool
 	unread []fs.DirEntry
+	hidden error // follows the last entry, if the directory cannot show all its objects
 }
 
 var _ fs.ReadDirFile = (*directory)(nil)
@@ -26,22 +29,52 @@ func (d *directory) Close() error { return nil }
 func (d *directory) ReadDir(n int) ([]fs.DirEntry, error) {
 	if !d.listed {
 		children, err := d.fsys.children(d.name)
-		if err != nil {
+		if err != nil && len(children) == 0 {
 			return nil, err
 		}
-		d.listed, d.unread = true, children
+		d.listed, d.unread, d.hidden = true, children, err
 	}
 
-	if n > 0 && len(d.unread) == 0 {
-		return nil, io.EOF
+	if n <= 0 {
+		rest := d.unread
+		d.unread = nil
+		return rest, d.hidden
 	}
-	if n <= 0 || n > len(d.unread) {
-		n = len(d.unread)
+	if len(d.unread) == 0 {
+		return nil, cmp.Or(d.hidden, io.EOF)
 	}
 
+	n = min(n, len(d.unread))
 	next := d.unread[:n:n]
 	d.unread = d.unread[n:]
 	return next, nil
+}
+
+// globSearch is a fileSystem for one call of fs.Glob. It keeps the first failure, which fs.Glob ignores.
+type globSearch struct {
+	fsys    *fileSystem
+	failure error
+}
+
+func (g *globSearch) Open(name string) (fs.File, error) { return g.fsys.Open(name) }
+
+func (g *globSearch) Stat(name string) (fs.FileInfo, error) {
+	info, err := g.fsys.Stat(name)
+	g.note(err)
+	return info, err
+}
+
+func (g *globSearch) ReadDir(name string) ([]fs.DirEntry, error) {
+	children, err := g.fsys.ReadDir(name)
+	g.note(err)
+	return children, err
+}
+
+func (g *globSearch) note(err error) {
+	isNoMatch := errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrInvalid) || errors.Is(err, errNotDirectory)
+	if g.failure == nil && !isNoMatch {
+		g.failure = err
+	}
 }
 
 // fileInfo describes an object or a folder.

@@ -37,16 +37,16 @@ func TestObjectsAsFiles(t *testing.T) {
 		"cluster through an agent": storeThrough(c.Transport(), "mem"),
 	} {
 		for name, test := range map[string]func(*testing.T, *objects.Store){
-			"FS passes fstest":                     testFSPassesFstest,
-			"FS leaves out keys that are no paths": testFSLeavesOutKeys,
-			"FS reports missing files":             testFSReportsMissingFiles,
-			"FS serves HTTP":                       testFSServesHTTP,
-			"file keeps its version":               testFileKeepsItsVersion,
-			"file is closed during reads":          testFileIsClosedDuringReads,
-			"writer stores at Close":               testWriterStoresAtClose,
-			"writer keeps the previous object":     testWriterKeepsThePreviousObject,
-			"writer reports a refusal":             testWriterReportsARefusal,
-			"All yields each entry":                testAllYieldsEachEntry,
+			"FS passes fstest":                 testFSPassesFstest,
+			"FS reports hidden keys":           testFSReportsHiddenKeys,
+			"FS reports missing files":         testFSReportsMissingFiles,
+			"FS serves HTTP":                   testFSServesHTTP,
+			"file keeps its version":           testFileKeepsItsVersion,
+			"file is closed during reads":      testFileIsClosedDuringReads,
+			"writer stores at Close":           testWriterStoresAtClose,
+			"writer keeps the previous object": testWriterKeepsThePreviousObject,
+			"writer reports a refusal":         testWriterReportsARefusal,
+			"All yields each entry":            testAllYieldsEachEntry,
 		} {
 			t.Run(kind+"/"+name, func(t *testing.T) {
 				defer deleteAll(t, store)

@@ -55,11 +55,19 @@ func testFSPassesFstest(t *testing.T, s *objects.Store) {
 	// As keys, "d.txt" sorts before "d/", and as names after "d".
 	keys := append(oddKeys(), "d/e/f", "d.txt", "ends with a space /x")
 	putKeys(t, s, keys...)
-	putKeys(t, s, "/absolute", "d//twice", "marker/")
+	putBytes(t, s, "marker/", nil)
 	putBytes(t, s, "empty", nil)
 	putBytes(t, s, "large", noisetest.Bytes("a", largeFile))
 
-	if err := fstest.TestFS(s.FS(t.Context()), append(keys, "empty", "large", "marker")...); err != nil {
+	// For a GlobFS, fstest makes an invalid pattern of the name "[*]". testFSShowsALink has it check Glob.
+	type withoutGlob interface {
+		fs.ReadDirFS
+		fs.ReadFileFS
+		fs.StatFS
+	}
+	files := struct{ withoutGlob }{s.FS(t.Context()).(withoutGlob)}
+
+	if err := fstest.TestFS(files, append(keys, "empty", "large", "marker")...); err != nil {
 		t.Error(err)
 	}
 }
@@ -76,17 +84,48 @@ func testFSShowsALink(t *testing.T, a *apitest.API, database *mysqltest.Server) 
 	}
 }
 
-func testFSLeavesOutKeys(t *testing.T, s *objects.Store) {
-	putKeys(t, s, "/absolute", "a//b", "marker/", "both", "both/hidden")
+func testFSReportsHiddenKeys(t *testing.T, s *objects.Store) {
+	putKeys(t, s, "/absolute", "a//b", "marker/", "d/both", "d/both/hidden", "plain/file")
 	files := s.FS(t.Context())
 
-	var got []string
-	err := fs.WalkDir(files, ".", func(name string, entry fs.DirEntry, err error) error {
-		got = append(got, fmt.Sprint(name, " ", entry != nil && entry.IsDir()))
-		return err
+	var visited, failed []string
+	fs.WalkDir(files, ".", func(name string, _ fs.DirEntry, err error) error {
+		if errors.Is(err, wire.ErrConflict) {
+			failed = append(failed, name)
+		} else {
+			visited = append(visited, name)
+		}
+		return nil
 	})
-	if want := []string{". true", "a true", "both false", "marker true"}; err != nil || !slices.Equal(got, want) {
-		t.Errorf("got %q and %v, want %q", got, err, want)
+	if want := []string{".", "a", "d", "marker"}; !slices.Equal(failed, want) {
+		t.Errorf("got ErrConflict for %q, want it for %q", failed, want)
+	}
+	if want := []string{".", "a", "d", "d/both", "marker", "plain", "plain/file"}; !slices.Equal(visited, want) {
+		t.Errorf("got %q from a walk that ignores errors, want %q", visited, want)
+	}
+
+	for _, n := range []int{-1, 1} {
+		dir, err := files.Open("d")
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		entries, err := dir.(fs.ReadDirFile).ReadDir(n)
+		if n > 0 && err == nil {
+			_, err = dir.(fs.ReadDirFile).ReadDir(n)
+		}
+		if len(entries) != 1 || !strings.Contains(fmt.Sprint(err), `"d/both/"`) {
+			t.Errorf("ReadDir(%d): got %v and %v, want one file and an error that names d/both/", n, entries, err)
+		}
+	}
+
+	if got, err := fs.Glob(files, "d/*/*"); !errors.Is(err, wire.ErrConflict) {
+		t.Errorf("got the matches %q and %v, want ErrConflict", got, err)
+	}
+	for _, pattern := range []string{"plain/*/*", "missing/*"} {
+		if got, err := fs.Glob(files, pattern); got != nil || err != nil {
+			t.Errorf("%s: got the matches %q and %v, want neither", pattern, got, err)
+		}
 	}
 
 	for _, name := range []string{"/absolute", "a//b", "marker/"} {
@@ -94,7 +133,7 @@ func testFSLeavesOutKeys(t *testing.T, s *objects.Store) {
 			t.Errorf("%q: got %v, want fs.ErrInvalid", name, err)
 		}
 	}
-	if got, err := fs.ReadFile(files, "both/hidden"); string(got) != "both/hidden" {
+	if got, err := fs.ReadFile(files, "d/both/hidden"); string(got) != "d/both/hidden" {
 		t.Errorf("got %q and %v, want the object in the hidden directory", got, err)
 	}
 }
