@@ -28,6 +28,14 @@ func (c *Client) Backups(ctx context.Context, id wire.FrameDBID, target wire.Bac
 	return doJSON[[]wire.Backup](ctx, c, backupsOf(http.MethodGet, id).with("target", string(target)))
 }
 
+// BackupsOfAllNodes is like [Client.Backups]. If the target is a directory, it appends the backups that
+// only other nodes have in theirs.
+//
+// Errors: ErrConflict (a node is down, or cannot read its directory), those of Backups.
+func (c *Client) BackupsOfAllNodes(ctx context.Context, id wire.FrameDBID, target wire.BackupTargetName) ([]wire.Backup, error) {
+	return doJSON[[]wire.Backup](ctx, c, backupsOf(http.MethodGet, id).with("target", string(target)).with("all_nodes", "true"))
+}
+
 // DeleteBackup deletes a backup. Data shared with other backups is kept.
 //
 // Errors: ErrNotFound with Field "backup", those of Backups.

@@ -2757,7 +2757,9 @@ paths:
       tags: [backups]
       summary: List an instance's backups, oldest first
       description: The instance need not exist any more. For a set of buckets, the backups of its present members follow one another. S3 errors name a field such as `target.bucket`.
-      parameters: [&backupTarget {name: target, in: query, required: true, description: "name of a backup target; for a personal agent, the absolute path of a directory", schema: {type: string}}]
+      parameters:
+      - &backupTarget {name: target, in: query, required: true, description: "name of a backup target; for a personal agent, the absolute path of a directory", schema: {type: string}}
+      - {name: all_nodes, in: query, description: "for a directory, append the backups that only other nodes have; 409 if a node cannot tell", schema: {type: boolean}}
       responses:
         '200': {description: backups, content: {application/json: {schema: {type: array, items: {$ref: '#/components/schemas/Backup'}}}}}
         default: *failure
@@ -4960,6 +4962,7 @@ components:
         framedb_id: {$ref: '#/components/schemas/FrameDBID'}
         identity: {type: string, description: 'that of the persistent instance, if the backup records one'}
         foreign: {type: boolean, description: 'the present instance of this name has another identity, so its schedule never deletes this backup'}
+        node: {type: string, description: 'with `all_nodes`, the node that has the backup, if the answering agent lacks it'}
         instant: {type: string, format: date-time, description: the scheduled time of the backup}
         prefixes: {type: array, items: {type: string}}
         keys: {type: array, items: {type: string}}

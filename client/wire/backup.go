@@ -86,6 +86,8 @@ type Backup struct {
 	// Foreign is set in a list if the present bucket of this name has another identity. Its schedule
 	// never deletes such a backup.
 	Foreign bool `json:"foreign,omitempty"`
+	// Node is set in a list of all nodes if the answering agent lacks the backup. That node has it.
+	Node NodeName `json:"node,omitempty"`
 	// Instant is the scheduled time of the backup. It is zero for a manual backup.
 	Instant time.Time `json:"instant,omitzero"`
 	// Prefixes and Keys are the requested selection. Both are empty for a full backup.

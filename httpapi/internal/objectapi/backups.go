@@ -2,6 +2,7 @@ package objectapi
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/gin-gonic/gin"
@@ -100,10 +101,15 @@ func (s *Service) ListBackups(c *gin.Context) (web.Reply, error) {
 	if err != nil {
 		return web.Reply{}, err
 	}
-	target, err := queryTarget(c)
+	q, err := web.QueryOf(c)
 	if err != nil {
 		return web.Reply{}, err
 	}
+	ofAllNodes, err := web.ParseFlag(q, "all_nodes")
+	if err != nil {
+		return web.Reply{}, err
+	}
+	target := wire.BackupTargetName(q.Get("target"))
 	at, err := s.backupsOf(id, target)
 	if err != nil {
 		return web.Reply{}, err
@@ -124,6 +130,12 @@ func (s *Service) ListBackups(c *gin.Context) (web.Reply, error) {
 		}
 	}
 
+	isDirectory := func(t wire.BackupTarget) bool { return t.Name == target && t.Directory != "" }
+	if ofAllNodes && slices.ContainsFunc(s.cfg.Backups.Targets(), isDirectory) {
+		if list, err = s.cfg.Control.AddBackupsOfOtherNodes(c, id, target, list); err != nil {
+			return web.Reply{}, err
+		}
+	}
 	return web.OK(list)
 }
 

@@ -54,7 +54,7 @@ func TestBackupCommandsSendRequestsAndPrintResults(t *testing.T) {
 		{"restore archive b --to other --prefix a --overwrite --ignore-expiry",
 			`POST /v1/framedbs/archive/backups/b/restore {"target":"s3","to":"other","prefixes":["a"],"overwrite":true,"ignore_expiry":true}`,
 			"1 object restored, 1 KiB; 1 there already; 1 skipped because they have expired\n1 object kept with different content, the first is k: they may be newer than the backup, and --overwrite replaces them\n", 0},
-		{"restore archive latest", "GET /v1/framedbs/archive/backups?target=s3",
+		{"restore archive latest", "GET /v1/framedbs/archive/backups?all_nodes=true&target=s3",
 			"framedb: the backup c cannot be read, and may be the latest: choose one with framedb backup list archive, and give its name\n", 4},
 		{"verify archive b", `POST /v1/framedbs/archive/backups/b/verify {"target":"s3"}`, "1 object intact, 1 KiB\ndamaged: k: bad\nframedb: one is damaged\n", command.ExitFailed},
 		{"delete archive b", "DELETE /v1/framedbs/archive/backups/b?target=s3", "b  deleted\n", 0},

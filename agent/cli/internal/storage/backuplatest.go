@@ -2,6 +2,8 @@ package storage
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/framedb/framedb/agent/cli/internal/command"
@@ -17,15 +19,24 @@ func resolveBackup(ctx context.Context, s *command.Session, id wire.FrameDBID, t
 		return name, nil
 	}
 
-	all, err := s.Client.Backups(ctx, id, target)
+	all, err := s.Client.BackupsOfAllNodes(ctx, id, target)
+	if errors.Is(err, wire.ErrConflict) {
+		return "", fmt.Errorf("%w: choose one with framedb backup list %s, and give its name", err, id)
+	}
 	if err != nil {
 		return "", err
 	}
 	latest, err := chooseLatest(id, all)
-	if err == nil {
-		s.Note("restoring the backup %s of %s", latest.Name, formatTime(latest.Created))
+	if err != nil {
+		return "", err
 	}
-	return latest.Name, err
+	if latest.Node != "" {
+		return "", wire.Errorf(wire.CodeConflict,
+			"the backup %s is only in the directory of node %s: repeat the command with that node's agent", latest.Name, latest.Node)
+	}
+
+	s.Note("restoring the backup %s of %s", latest.Name, formatTime(latest.Created))
+	return latest.Name, nil
 }
 
 // chooseLatest refuses to guess where an older backup, or another bucket's, would look like the right one.
