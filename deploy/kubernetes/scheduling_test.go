@@ -45,6 +45,28 @@ func TestBudgetFollowsTheNodesOfTheTag(t *testing.T) {
 	}
 }
 
+func TestMembersOnOneNodeHaveABudgetIfTheTagHasAnother(t *testing.T) {
+	fx := newFakeFixture(t)
+	onFirst := &corev1.Pod{Spec: corev1.PodSpec{NodeName: "n1"}}
+	view := clusterView{pods: []*corev1.Pod{onFirst, onFirst, onFirst}}
+
+	for _, c := range []struct {
+		tagged []wire.NodeName
+		want   bool
+	}{
+		{[]wire.NodeName{"n1", "n2"}, true},
+		{[]wire.NodeName{"n2"}, true},
+		{[]wire.NodeName{"n1"}, false},
+	} {
+		fx.cfg.Fleet = fakeFleet{nodes: c.tagged}
+		budget := design(t, func(d *Design) { d.scheduling = fx.schedulingOf(d.Name, &d.Spec, &view) }).budget()
+
+		if got := budget != nil && budget.Spec.MaxUnavailable.IntValue() == 1; got != c.want {
+			t.Errorf("with the tag on %v: got a budget of one eviction: %t, want %t", c.tagged, got, c.want)
+		}
+	}
+}
+
 func TestPodsAvoidTheDrainedNodeThatTheyWereOn(t *testing.T) {
 	fx := newFakeFixture(t)
 	var view clusterView
