@@ -1216,11 +1216,12 @@ paths:
       operationId: checkOrigin
       tags: [storage]
       summary: Check that this agent may and can read the origin of a link
+      parameters: [{name: fingerprint, in: query, description: "for other agents: answer with hashes that tell whether two nodes see the same directory", schema: {type: boolean}}]
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: '#/components/schemas/LinkSpec'}}}
       responses:
-        '200': {description: it can, content: {application/json: {schema: {type: object}}}}
+        '200': {description: it can, content: {application/json: {schema: {type: object, properties: {local: {type: string}, remote: {type: boolean}, samples: {type: array, items: {type: string}}}}}}}
         default: *failure
   /v1/origins/loan:
     post:

@@ -41,6 +41,9 @@ func (s *Service) CreateBuckets(c *gin.Context, in wire.CreateBucket) (result wi
 		if rows, missing, err = planSet(v, &placed, nodes); err != nil {
 			return result, err
 		}
+		if err := s.checkInheritedLinks(c, v, placed.Name, missing); err != nil {
+			return result, err
+		}
 	}
 	for i := range rows {
 		result.Existing = append(result.Existing, rows[i].ID)

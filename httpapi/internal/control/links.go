@@ -97,6 +97,9 @@ func (s *Service) planLink(c *gin.Context, name wire.FrameDBID, members []*wire.
 	if err := s.checkOriginOnAny(c, nodes, spec); err != nil {
 		return cmd, err
 	}
+	if err := s.checkOriginOfSet(c, nodes, spec); err != nil {
+		return cmd, err
+	}
 	for _, member := range members {
 		if err := s.checkFolderIsFree(c, member, spec.Folder); err != nil {
 			return cmd, err

@@ -36,7 +36,21 @@ func (s *Service) RemoveLink(c *gin.Context) (web.Reply, error) {
 	return web.Reply{Body: removed}, err
 }
 
-// CheckOrigin answers with an empty object if this agent could read the origin of a link.
+// CheckOrigin answers with an empty object if this agent could read the origin of a link. With
+// ?fingerprint, it answers with the directory's fingerprint.
 func (s *Service) CheckOrigin(c *gin.Context, in *wire.LinkSpec) (web.Reply, error) {
+	q, err := web.QueryOf(c)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	wantsFingerprint, err := web.ParseFlag(q, "fingerprint")
+	if err != nil {
+		return web.Reply{}, err
+	}
+
+	if wantsFingerprint {
+		fingerprint, err := s.cfg.Control.FingerprintOrigin(c, *in)
+		return web.Reply{Body: fingerprint}, err
+	}
 	return web.Reply{Body: struct{}{}}, s.cfg.Control.CheckOrigin(c, *in)
 }

@@ -84,8 +84,6 @@ func TestLinkServesOtherNodes(t *testing.T) {
 	home.Framedb("bucket create site --each-node", 0)
 	home.AwaitOutput("bucket list", 0, "site-other/docs/", "unavailable: "+origin.Join("site")+" is not below an origin of node other")
 	home.Framedb("bucket unlink site/docs/", 0, "unlinked site-n1/docs/", "unlinked site-other/docs/")
-	home.Framedb("bucket link site/same/ "+origin.Join("nas"), 0, "would process each 2 times", "framedb bucket link BUCKET/same/ "+origin.Join("nas")+" --shared")
-	home.Framedb("bucket unlink site/same/", 0)
 
 	t.Log("a missing mount, across a restart")
 	origin.Unmount()
@@ -98,6 +96,31 @@ func TestLinkServesOtherNodes(t *testing.T) {
 	origin.Mount()
 	other.AwaitOutput("object get corpus/own/small -", 0, "small")
 	other.Framedb("bucket remove corpus --yes", 0)
+}
+
+func TestSetRefusesADirectoryThatItsMembersShare(t *testing.T) {
+	t.Parallel()
+	origin := linktest.NewOrigin(t)
+	origin.Write("nas/a", "one")
+	nas := origin.Join("nas")
+
+	d := agenttest.NewDeployment(t, 1, "FRAMEDB_NODE_TAG=site", "FRAMEDB_ORIGINS="+origin.Path)
+	home := d.Agents[0]
+	d.StartReady()
+	home.Framedb("bucket create site --each-node", 0)
+	home.Framedb("bucket link site/nas/ "+nas, 0)
+
+	t.Log("a later member")
+	d.Add("other").StartReady()
+	home.AwaitOutput("node list", 0, "other")
+	home.Framedb("bucket create site --each-node", 4, "nodes n1 and other see the same directory", "framedb bucket unlink site/nas/")
+	home.Framedb("bucket unlink site/nas/", 0)
+	home.Framedb("bucket create site --each-node", 0, "site-other")
+
+	t.Log("a new link")
+	home.Framedb("bucket link site/nas/ "+nas, 2, "nodes n1 and other see the same directory", "--shared")
+	home.Framedb("bucket unlink site/nas/", 3, "is not a link")
+	home.Framedb("bucket link site-other/nas/ "+nas, 0, "shows 1 file of other")
 }
 
 // s3Origin is a server with the bucket lake.
