@@ -26,6 +26,7 @@ def not_called(item: JobItem) -> None:
     pytest.exit(f"the function was called for {item.key}")
 
 
+@pytest.mark.filterwarnings("ignore:This process .* is multi-threaded:DeprecationWarning")  # it forks on purpose
 def test_later_step_depends_on_its_source_only_if_it_has_read_it(db: framedb.FrameDB, folder: Folder) -> None:
     def in_child(item: JobItem) -> int:
         if (pid := os.fork()) == 0:
