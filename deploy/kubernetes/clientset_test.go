@@ -72,7 +72,7 @@ type fakeClientset struct {
 func newFakeClientset() *fakeClientset {
 	types := applyconfigurations.NewTypeConverter(scheme.Scheme)
 	objects := clienttesting.NewFieldManagedObjectTracker(scheme.Scheme, scheme.Codecs.UniversalDecoder(), types)
-	c := &fakeClientset{tracker: &replayingTracker{ObjectTracker: objects}}
+	c := &fakeClientset{tracker: objects}
 	c.discovery = &fakediscovery.FakeDiscovery{Fake: &c.Fake}
 
 	c.AddReactor("*", "*", clienttesting.ObjectReaction(c.tracker))

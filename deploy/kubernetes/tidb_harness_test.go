@@ -89,7 +89,6 @@ func (fx *tidbFixture) fakeAPI() {
 	add(claimResource, "PersistentVolumeClaim")
 	fx.fake = dynamicfake.NewSimpleDynamicClientWithCustomListKinds(scheme, lists)
 	tracker := clienttesting.NewFieldManagedObjectTracker(scheme, serializer.NewCodecFactory(scheme).UniversalDecoder(), managedfields.NewDeducedTypeConverter())
-	tracker = &replayingTracker{ObjectTracker: tracker}
 	fx.fake.PrependReactor("*", "*", clienttesting.ObjectReaction(tracker))
 	fx.fake.PrependReactor("patch", claimResource.Resource, func(a clienttesting.Action) (bool, runtime.Object, error) {
 		patch := a.(clienttesting.PatchActionImpl)
