@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/agenttest"
@@ -52,6 +53,43 @@ func TestScalingFailsNoDefaultPut(t *testing.T) {
 	a.Framedb("cluster scale c --replicas 5 --quorum 3", 0)
 	a.Framedb("cluster failover c", 0)
 	a.Framedb("cluster scale c --replicas 1 --quorum 1", 0)
+}
+
+func TestRestartingEachServerFailsNoDefaultPut(t *testing.T) {
+	t.Parallel()
+	d := agenttest.NewDeployment(t, 3, "FRAMEDB_NODE_TAG=site")
+	d.StartReady()
+	d.Agents[0].Framedb("cluster create c --node-tag site --replicas 3", 0)
+
+	api, err := client.New(agenttest.Config(d.Agents...))
+	agenttest.Must(t, err)
+	defer api.Close()
+	store, err := api.Objects(t.Context(), "c")
+	agenttest.Must(t, err)
+	defer keepPutting(t, store)()
+
+	var keys []objects.Key
+	put := func(key string) {
+		_, err := store.Put(t.Context(), objects.Key(key), strings.NewReader(key), objects.PutOptions{})
+		agenttest.Must(t, err)
+		keys = append(keys, objects.Key(key))
+	}
+
+	for _, a := range d.Agents {
+		a.MustStop()
+		put("without-the-agent-of-" + string(a.Name))
+		a.KillServers()
+		put("without-" + string(a.Name))
+
+		a.StartReady()
+		a.AwaitStatus(0, "nothing is degraded")
+	}
+
+	for _, key := range keys {
+		if _, err := store.Stat(t.Context(), key); err != nil {
+			t.Errorf("%s: got %v, want the object", key, err)
+		}
+	}
 }
 
 func TestOriginalAPIGoesAcrossThreeNodesAndScalesToFour(t *testing.T) {
