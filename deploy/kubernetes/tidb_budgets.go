@@ -58,7 +58,7 @@ func (d *TiDBDesign) budget(k kind, servers int) *policyv1.PodDisruptionBudget {
 			Name: string(d.ID) + "-" + k.component(), Namespace: d.Layout.Namespace, Labels: storageLabels(d.ID, d.Spec.NodeTag),
 		},
 		Spec: policyv1.PodDisruptionBudgetSpec{
-			MinAvailable: new(intstr.FromInt(servers - 1)),
+			MinAvailable: new(intstr.FromInt32(int32(servers - 1))),
 			Selector: &metav1.LabelSelector{MatchLabels: map[string]string{
 				storageLabel: string(d.ID), operatorsLabel: operatorsName, operatorsCluster: string(d.ID), operatorsComponent: k.component(),
 			}},
