@@ -90,7 +90,9 @@ func TestConcurrentLookupsGetTheirOwnOwner(t *testing.T) {
 }
 
 func TestListenerOnTheClientsPortIsNotItsOwner(t *testing.T) {
-	client, server := connect(t, new(net.Dialer).DialContext, "127.0.0.1", "127.0.0.1")
+	// Unbound sockets share their ports, and another one's would keep the listener out.
+	bound := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 77)}}
+	client, server := connect(t, bound.DialContext, "127.0.0.1", "127.0.0.1")
 	client.(*net.TCPConn).SetLinger(0) // the socket vanishes at once
 	client.Close()
 
