@@ -31,6 +31,7 @@ import torch
 import torch.distributed.checkpoint
 import xarray
 import zarr
+from agents import write_entry_points
 from jobs import BUCKET
 from lightning.pytorch.callbacks import ModelCheckpoint
 from lightning.pytorch.demos.boring_classes import BoringModel
@@ -301,8 +302,9 @@ def test_lightning_logs_and_resumes(remote_folder: str, tmp_path: Path) -> None:
 @pytest.mark.parametrize("name", ["a.csv", "a.csv.gz"])
 @pytest.mark.parametrize("options", [{}, {"streaming": True}, {"num_proc": 2}], ids=["plain", "streaming", "processes"])
 def test_datasets_notices_a_replaced_object(
-    job_bucket: None, prefix: str, tmp_path: Path, name: str, options: dict[str, Any]
+    job_bucket: None, prefix: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str, options: dict[str, Any]
 ) -> None:
+    monkeypatch.syspath_prepend(write_entry_points(tmp_path))  # for the workers, which are not forks of this process
     urls = [f"framedb://{BUCKET}/{prefix}{n}{name}" for n in range(2)]
     for number in 1, 2:
         for url in urls:
