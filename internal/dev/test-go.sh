@@ -30,7 +30,8 @@ go_test=("$here/cpu-time.sh" go test -json -vet=off -timeout 60m -exec "env -u G
 # By default, the detector sleeps for a second before a process exits, maps its memory anew for each large buffer,
 # and checks each pixel inside Go's JPEG codec, and each byte inside SQLite.
 # SQLite's driver must stay checked. It uses sync.Map, and the linker may give its unchecked copy of that code to all packages.
-# Unchecked code would use the specialized allocators, which do not tell the detector that memory is new. What tests build needs no such setting.
+# GOEXPERIMENT keeps unchecked code from the specialized allocators, which hide allocations from the detector.
+# The tests themselves run without it, so that their builds share the ordinary cache.
 unchecked=(-gcflags=image/jpeg=-race=false -gcflags=modernc.org/...=-race=false -gcflags=modernc.org/sqlite=)
 status=0
 CGO_ENABLED=1 GOEXPERIMENT=nosizespecializedmalloc GORACE='atexit_sleep_ms=0 clear_shadow_mmap_threshold=1073741824' \
