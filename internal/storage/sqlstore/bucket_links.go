@@ -60,7 +60,7 @@ func (l linkRows) SkimFiles(ctx context.Context, link bodies.LinkID, prefix, del
 	}
 
 	keys, outside, err := l.b.skimAll(ctx, skim{
-		table: "framedb_linked", column: "k", filter: fmt.Sprint("link = ", link),
+		table: "framedb_linked", column: "k", link: fmt.Sprint(link),
 		prefix: prefix, delimiter: delimiter, after: justBelow(max(prefix, from)), limit: limit,
 	})
 	if noSuchTable(err) {

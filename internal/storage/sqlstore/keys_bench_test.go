@@ -54,6 +54,48 @@ func BenchmarkListAndSweep(b *testing.B) {
 	}
 }
 
+// BenchmarkBucketCalls reports the CPU time of the server and of its client for small calls on a bucket.
+func BenchmarkBucketCalls(b *testing.B) {
+	ctx, server := b.Context(), mysqltest.Start(b)
+	backend := open(b, server.SocketDSN(), sqlstore.Config{Bucket: newBucketConfig()})
+	store, keys := objects.New(backend), treeKeys(100, 100)
+	putAll(b, backend, keys)
+
+	measure := func(b *testing.B, call func(i int) error) {
+		ofServer, ofClient := processorMS(b, server.PID()), processorMS(b, os.Getpid())
+		for i := range b.N {
+			if err := call(i); err != nil {
+				b.Fatal(err)
+			}
+		}
+		b.ReportMetric((processorMS(b, server.PID())-ofServer)/float64(b.N), "server-cpu-ms")
+		b.ReportMetric((processorMS(b, os.Getpid())-ofClient)/float64(b.N), "client-cpu-ms")
+	}
+
+	b.Run("list 100 subfolders", func(b *testing.B) {
+		measure(b, func(int) error {
+			_, err := store.List(ctx, objects.ListOptions{Prefix: "0", Delimiter: "/", Limit: objects.MaxPage})
+			return err
+		})
+	})
+	b.Run("stat", func(b *testing.B) {
+		measure(b, func(i int) error {
+			_, err := store.Stat(ctx, objects.Key(keys[i%len(keys)]))
+			return err
+		})
+	})
+	b.Run("delete", func(b *testing.B) {
+		doomed := make([]string, b.N)
+		for i := range doomed {
+			doomed[i] = fmt.Sprint("doomed/", i)
+		}
+		putAll(b, backend, doomed)
+
+		b.ResetTimer()
+		measure(b, func(i int) error { return store.Delete(ctx, objects.Key(doomed[i]), objects.Condition{}) })
+	})
+}
+
 // filled is a server whose objects all have one size.
 type filled struct {
 	name   string

@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"fmt"
 	"strings"
 	"unicode/utf8"
 
@@ -16,7 +17,9 @@ import (
 // costs a step in the index for each entry of a listing, however many keys the folders have.
 type skim struct {
 	table, column string
-	// filter is a further condition on the rows. It may be empty.
+	// link is the value of the column link, if the table's primary key begins with that. Otherwise it is empty.
+	link string
+	// filter is a further condition on the rows, which no index serves. It may be empty.
 	filter string
 	// isText is true for the keys of data_table, which compare by a collation.
 	isText bool
@@ -46,13 +49,22 @@ func (b *Backend) skimKeys(ctx context.Context, q querier, s skim) ([]string, er
 	case b.embedded != nil:
 		return b.skimRecursively(ctx, q, s)
 	case engineOf(b.limits.Engine) == wire.EngineMariaDB && (!s.isText || b.order == padding):
-		return b.skimInLoop(ctx, q, s)
+		return b.skimByRanges(ctx, q, s)
 	}
 	return b.skimStepwise(ctx, q, s)
 }
 
 // step returns the part from FROM on of the query for the first key between two bounds.
 func (s skim) step(hint, after, below string) string {
+	conditions := s.conditions(after, below)
+	if s.link != "" {
+		conditions += " AND link = " + s.link
+	}
+	return " FROM " + s.table + hint + " WHERE " + conditions + " ORDER BY " + s.column + " LIMIT 1"
+}
+
+// conditions leaves out the link.
+func (s skim) conditions(after, below string) string {
 	conditions := []string{s.column + " > " + after}
 	if upperBound(s.prefix) != "" {
 		conditions = append(conditions, s.column+" < "+below)
@@ -60,13 +72,7 @@ func (s skim) step(hint, after, below string) string {
 	if s.filter != "" {
 		conditions = append(conditions, s.filter)
 	}
-	return " FROM " + s.table + hint + " WHERE " + strings.Join(conditions, " AND ") + " ORDER BY " + s.column + " LIMIT 1"
-}
-
-// arguments are those of the statements that take all steps.
-func (s skim) arguments() []any {
-	bytesOf := func(text string) []byte { return append([]byte{}, text...) } // the driver sends nil as NULL
-	return []any{bytesOf(s.after), bytesOf(upperBound(s.prefix)), len(s.prefix), bytesOf(s.delimiter), bytesOf(folderEnd), s.limit}
+	return strings.Join(conditions, " AND ")
 }
 
 // skimRecursively is for SQLite.
@@ -77,37 +83,49 @@ func (b *Backend) skimRecursively(ctx context.Context, q querier, s skim) ([]str
 	query := "WITH RECURSIVE steps(found, n) AS (SELECT (SELECT " + s.column + s.step("", "?1", "?2") + "), 1" +
 		" UNION ALL SELECT (SELECT " + s.column + s.step("", bound, "?2") + "), n + 1 FROM steps WHERE found IS NOT NULL AND n < ?6)" +
 		" SELECT found FROM steps WHERE found IS NOT NULL ORDER BY n"
-	return scanKeys(q.QueryContext(ctx, b.sql(query), s.arguments()...))
+
+	bytesOf := func(text string) []byte { return append([]byte{}, text...) } // the driver sends nil as NULL
+	args := []any{bytesOf(s.after), bytesOf(upperBound(s.prefix)), len(s.prefix), bytesOf(s.delimiter), bytesOf(folderEnd), s.limit}
+	return scanKeys(q.QueryContext(ctx, b.sql(query), args...))
 }
 
-// skimInLoop is for MariaDB, whose recursive query would scan from the start for each step. The step is a
-// SELECT INTO, because a subquery in a SET would lock the rows.
-func (b *Backend) skimInLoop(ctx context.Context, q querier, s skim) ([]string, error) {
-	boundType := "VARBINARY(2048)"
-	if s.isText {
-		boundType = "VARCHAR(1024) CHARACTER SET utf8mb4 COLLATE " + mayPad
+// skimByRanges is for MariaDB. A plain subquery would scan from the start for each step, because the server plans it once.
+// It computes a range anew ("Range checked for each record") only for the second table of a join, and only if no
+// constant gives it a range. So the subquery begins with two rows that mean nothing, and all its bounds depend on the step.
+//
+// An ORDER BY would sort the whole range. Without one, the rows come in the order of the only index that the server may use.
+func (b *Backend) skimByRanges(ctx context.Context, q querier, s skim) ([]string, error) {
+	const byKey = " FORCE INDEX (PRIMARY)"
+	literal := func(text string) string { return fmt.Sprintf("x'%x'", text) } // parameters would cost a round trip
+	perStep := func(constant string) string { return "IF(step > 0, " + constant + ", NULL)" }
+	asKey := func(bytes string) string {
+		if s.isText {
+			return "CONVERT(" + bytes + " USING utf8mb4) COLLATE " + mayPad
+		}
+		return bytes
 	}
-	const folder = "LEFT(found, NULLIF(LOCATE(delim, found, prefix_length + 1), 0) + LENGTH(delim) - 1)"
 
-	query := "BEGIN NOT ATOMIC" +
-		" DECLARE bound " + boundType + " DEFAULT ?; DECLARE below " + boundType + " DEFAULT ?; DECLARE prefix_length INT DEFAULT ?;" +
-		" DECLARE delim VARBINARY(255) DEFAULT ?; DECLARE folder_end VARBINARY(4) DEFAULT ?; DECLARE steps INT DEFAULT ?;" +
-		" DECLARE found VARBINARY(1024); DECLARE all_found MEDIUMBLOB DEFAULT '';" +
-		" BEGIN DECLARE EXIT HANDLER FOR NOT FOUND BEGIN END; WHILE steps > 0 DO" +
-		" SELECT " + s.column + " INTO found" + s.step(" FORCE INDEX (PRIMARY)", "bound", "below") + ";" +
-		" SET all_found = CONCAT(all_found, found, x'ff'), steps = steps - 1," +
-		" bound = GREATEST(found, COALESCE(CONCAT(" + folder + ", folder_end), found));" +
-		" END WHILE; END; SELECT all_found; END"
+	const found = "CAST(found AS BINARY)"
+	folder := fmt.Sprintf("LEFT(%[1]s, NULLIF(LOCATE(%[2]s, %[1]s, %[3]d), 0) + %[4]d)",
+		found, literal(s.delimiter), len(s.prefix)+1, len(s.delimiter)-1)
+	bound := fmt.Sprintf("GREATEST(%[1]s, COALESCE(CONCAT(%[2]s, %[3]s), %[1]s))", found, folder, literal(folderEnd))
+	below := literal(upperBound(s.prefix))
 
-	var joined string
-	if err := q.QueryRowContext(ctx, b.sql(query), s.arguments()...).Scan(&joined); err != nil {
-		return nil, err
+	first := s.step(byKey, asKey(literal(s.after)), asKey(below))
+	next := " FROM (SELECT 1 UNION ALL SELECT 2) two STRAIGHT_JOIN " + s.table + byKey +
+		" WHERE " + s.conditions(asKey(bound), asKey(perStep(below)))
+	if s.link != "" { // an equality would be looked up without the key's bounds
+		next += " AND link >= " + perStep(s.link) + " AND link <= " + perStep(s.link)
 	}
-	keys := strings.Split(joined, "\xff")
-	return keys[:len(keys)-1], nil
+
+	query := fmt.Sprintf("SET STATEMENT max_recursive_iterations = %[1]d FOR"+
+		" WITH RECURSIVE steps(found, step) AS (SELECT (SELECT %[2]s%[3]s), 1"+
+		" UNION ALL SELECT (SELECT %[2]s%[4]s LIMIT 1), step + 1 FROM steps WHERE found IS NOT NULL AND step < %[1]d)"+
+		" SELECT found FROM steps WHERE found IS NOT NULL ORDER BY step", s.limit, s.column, first, next)
+	return scanKeys(q.QueryContext(ctx, b.sql(query)))
 }
 
-// skimStepwise is for TiDB and MySQL, which have no loop outside a stored program. Each step is a round trip.
+// skimStepwise is for TiDB and MySQL, on which each step is a round trip.
 func (b *Backend) skimStepwise(ctx context.Context, q querier, s skim) (keys []string, err error) {
 	selectKey := "SELECT " + s.column
 	if s.isText {

@@ -25,7 +25,7 @@ func TestListingsEqualTheModel(t *testing.T) {
 	t.Parallel()
 	server := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0")
 
-	for name, vars := range map[string]map[string]string{"in a loop": nil, "step by step": tidbVars} {
+	for name, vars := range map[string]map[string]string{"in one query": nil, "step by step": tidbVars} {
 		t.Run(name, func(t *testing.T) { checkListings(t, server.Database, vars) })
 	}
 }
@@ -61,12 +61,7 @@ func TestFoldersTakeFewStatements(t *testing.T) {
 		dsn := server.Database()
 		f := newFaulty(t, dsn)
 		b := open(t, dsn, sqlstore.Config{Connector: f, Bucket: bucket})
-
-		var swaps []bodies.SmallSwap
-		for i := range folders * keysInEach {
-			swaps = append(swaps, smallSwap(fmt.Sprintf("%03d/%d", i/keysInEach, i), "x", bodies.Name{}))
-		}
-		wantSuccess(t, sqlstore.SwapAll(t.Context(), b, swaps))
+		putAll(t, b, treeKeys(folders, keysInEach))
 
 		queries := 0
 		f.set(func(f *faulty) {
@@ -82,10 +77,90 @@ func TestFoldersTakeFewStatements(t *testing.T) {
 		if err != nil || len(page.Folders) != folders {
 			t.Errorf("%s: got %d folders and %v, want %d", name, len(page.Folders), err, folders)
 		}
-		if hasLoops := strings.Contains(b.Limits().Engine, "MariaDB"); hasLoops && queries > 10 {
+		if isMariaDB := strings.Contains(b.Limits().Engine, "MariaDB"); isMariaDB && queries > 10 {
 			t.Errorf("%s: got %d queries, want at most 10", name, queries)
 		}
 	}
+}
+
+// The server counts the rows that it reads. Statistics must not change its plan, so the test also updates them.
+func TestFoldersTakeFewRowReads(t *testing.T) {
+	t.Parallel()
+	server := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0")
+	const folders, keysInEach = objects.MaxPage + 10, 30
+	keys := treeKeys(folders, keysInEach)
+
+	for name, bucket := range map[string]*bodies.Bucket{"an instance": nil, "a bucket": newBucketConfig()} {
+		dsn := server.Database()
+		b, db := open(t, dsn, sqlstore.Config{Bucket: bucket}), plain(t, dsn)
+		if !strings.Contains(b.Limits().Engine, "MariaDB") {
+			t.Skip("the count of reads is MariaDB's")
+		}
+		putAll(t, b, keys)
+
+		tables := "data_table, framedb_objects"
+		listings := map[string]func(prefix string) (int, error){name: func(prefix string) (int, error) {
+			page, err := objects.New(b).List(t.Context(), objects.ListOptions{Prefix: prefix, Delimiter: "/", Limit: objects.MaxPage})
+			return len(page.Folders), err
+		}}
+		if bucket != nil {
+			links := linkAll(t, b, keys)
+			tables += ", framedb_linked"
+			listings["a link"] = func(prefix string) (int, error) {
+				files, err := links.SkimFiles(t.Context(), 2, prefix, "/", "", objects.MaxPage+1)
+				return len(files) - 1, err
+			}
+		}
+
+		reads := func() int {
+			return number(t, db, "SELECT CAST(SUM(variable_value) AS SIGNED) FROM information_schema.global_status"+
+				" WHERE variable_name IN ('HANDLER_READ_NEXT', 'HANDLER_READ_RND_NEXT')")
+		}
+		for range 2 {
+			for name, list := range listings {
+				for _, prefix := range []string{"", "0"} {
+					before := reads()
+					got, err := list(prefix)
+					if read := reads() - before; got != objects.MaxPage || err != nil || read > 15*folders {
+						t.Errorf("%s, prefix %q: got %d folders and %v by %d reads, want a full page by at most %d",
+							name, prefix, got, err, read, 15*folders)
+					}
+				}
+			}
+			mustExec(t, db, "ANALYZE TABLE "+tables)
+		}
+	}
+}
+
+func treeKeys(folders, keysInEach int) (keys []string) {
+	for i := range folders * keysInEach {
+		keys = append(keys, fmt.Sprintf("%05d/%02d", i/keysInEach, i%keysInEach))
+	}
+	return keys
+}
+
+func putAll(t testing.TB, b *sqlstore.Backend, keys []string) {
+	for some := range slices.Chunk(keys, 2000) {
+		var swaps []bodies.SmallSwap
+		for _, key := range some {
+			swaps = append(swaps, smallSwap(key, "x", bodies.Name{}))
+		}
+		if err := sqlstore.SwapAll(t.Context(), b, swaps); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// linkAll gives the links 1 and 2 a file for each key.
+func linkAll(t *testing.T, b *sqlstore.Backend, keys []string) bodies.LinkTables {
+	files := make([]bodies.LinkedFile, len(keys))
+	for i, key := range keys {
+		files[i].Key = objects.Key(key)
+	}
+
+	links := sqlstore.CatalogOf(b).Links()
+	wantSuccess(t, links.Prepare(t.Context()), links.PutFiles(t.Context(), 1, files), links.PutFiles(t.Context(), 2, files))
+	return links
 }
 
 func TestSweepGivesMetadataToForeignRowsOfAnOlderBucket(t *testing.T) {
