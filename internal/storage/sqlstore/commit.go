@@ -16,6 +16,7 @@ type lockedKey struct {
 	tx  *sql.Tx
 	key objects.Key
 	now int64
+	row *row // nil until the transaction has locked the data row too
 	meta
 }
 
@@ -179,16 +180,27 @@ func (h *lockedKey) check(ctx context.Context, cond objects.Condition) error {
 	return cond.Check(st != stateAbsent, sum)
 }
 
+// state describes the key as the transaction has found it.
 func (h *lockedKey) state(ctx context.Context) (state, error) {
+	if h.row == nil {
+		if err := h.lockRow(ctx); err != nil {
+			return stateAbsent, err
+		}
+	}
+	return resolve(&h.meta, *h.row, h.now), nil
+}
+
+func (h *lockedKey) lockRow(ctx context.Context) error {
 	r := row{present: true}
 	err := h.tx.StmtContext(ctx, h.b.stmt.lockRow).QueryRowContext(ctx, string(h.key)).Scan(&r.padded, &r.size, &r.crc)
 	if errors.Is(err, sql.ErrNoRows) {
-		r, err = row{}, nil
+		r = row{}
+	} else if err != nil {
+		return err
 	}
-	if err != nil {
-		return stateAbsent, err
-	}
-	return resolve(&h.meta, r, h.now), nil
+
+	h.row = &r
+	return nil
 }
 
 func (h *lockedKey) foreignSum(ctx context.Context) (objects.Sum, error) {
@@ -211,7 +223,7 @@ func (b *Backend) Delete(ctx context.Context, key objects.Key, cond objects.Cond
 	defer cancel()
 	var before version
 	return b.inTx(ctx, waits, "delete", func(ctx context.Context, tx *sql.Tx, uncertain bool) error {
-		h, err := b.lockKey(ctx, tx, key)
+		h, err := b.lockKeyAndRow(ctx, tx, key)
 		if err != nil {
 			return err
 		}
@@ -240,6 +252,10 @@ func (h *lockedKey) drop(ctx context.Context) error {
 	if err := h.retireParts(ctx); err != nil {
 		return err
 	}
+	if h.dropsByCompound() {
+		return h.dropByCompound(ctx)
+	}
+
 	if _, err := h.tx.StmtContext(ctx, h.b.stmt.dropRow).ExecContext(ctx, string(h.key), len(h.key)); err != nil {
 		return err
 	}

@@ -5,6 +5,8 @@ import (
 	"database/sql"
 	"slices"
 	"strings"
+
+	"github.com/framedb/framedb/client/objects"
 )
 
 // compound joins statements of a transaction, so that MariaDB runs them in one round trip. The first failure ends it.
@@ -17,6 +19,9 @@ func compound(statements ...string) string {
 
 // failWithoutRow ends a compound statement if the step before has changed no row.
 const failWithoutRow = "IF ROW_COUNT() = 0 THEN SIGNAL SQLSTATE '45000'; END IF"
+
+// signalled is the number of the error of failWithoutRow.
+const signalled = 1644
 
 // maxCompound is the size of the largest value that gains. MariaDB copies the parameters of such a statement several times.
 const maxCompound = 32 << 10
@@ -43,4 +48,36 @@ func (b *Backend) insertByCompound(ctx context.Context, tx *sql.Tx, in *insertio
 		return err
 	}
 	return b.checkLimit(ctx, tx, in.meta.size)
+}
+
+// lockKeyAndRow is like lockKey. It also locks the data row, if that takes no further round trip.
+func (b *Backend) lockKeyAndRow(ctx context.Context, tx *sql.Tx, key objects.Key) (*lockedKey, error) {
+	if b.stmt.placeAndLockBoth == nil {
+		return b.lockKey(ctx, tx, key)
+	}
+
+	var none version
+	var v, text []byte
+	var expires int64
+	h := &lockedKey{b: b, tx: tx, key: key, row: &row{}}
+
+	locked := tx.StmtContext(ctx, b.stmt.placeAndLockBoth).QueryRowContext(ctx, []byte(key), none[:], string(key), []byte(key))
+	if err := locked.Scan(&h.now, &v, &expires, &text, &h.row.present, &h.row.padded, &h.row.size, &h.row.crc); err != nil {
+		return nil, err
+	}
+	h.meta = metaOfRow(v, expires, text)
+	return h, nil
+}
+
+// dropsByCompound leaves out a key without bytes, as fitsCompound does. Each other key has an object, and so leaves a trace.
+func (h *lockedKey) dropsByCompound() bool { return h.b.stmt.wholeDrop != nil && h.size > 0 }
+
+// dropByCompound has the steps of drop that follow retireParts.
+func (h *lockedKey) dropByCompound(ctx context.Context) error {
+	_, err := h.tx.StmtContext(ctx, h.b.stmt.wholeDrop).ExecContext(ctx,
+		string(h.key), len(h.key), []byte(h.key), h.b.traceOf(h.key, h.created), h.now, -h.size, h.b.chooseSlot())
+	if hasNumber(err, signalled) {
+		return h.b.errFenced()
+	}
+	return err
 }

@@ -47,9 +47,10 @@ func TestLonePutIntoABucket(t *testing.T) {
 	}
 }
 
-func testLonePutTakesFewRoundTrips(t *testing.T, b faultyBucket, _ *interruptedBodies) {
+// countRoundTrips returns a number that each commit sets to the round trips of its transaction.
+func (f *faulty) countRoundTrips() *atomic.Int32 {
 	var sinceBegin, trips atomic.Int32
-	b.faults.set(func(f *faulty) {
+	f.set(func(f *faulty) {
 		f.before = func(o op) error {
 			switch o.kind {
 			case "begin":
@@ -62,6 +63,11 @@ func testLonePutTakesFewRoundTrips(t *testing.T, b faultyBucket, _ *interruptedB
 			return nil
 		}
 	})
+	return &trips
+}
+
+func testLonePutTakesFewRoundTrips(t *testing.T, b faultyBucket, _ *interruptedBodies) {
+	trips := b.faults.countRoundTrips()
 
 	// Each transaction has one round trip for the bucket's size.
 	want := map[int]int32{1000: 4, smallestBody: 5}
@@ -112,5 +118,38 @@ func testLonePutLeavesNoRowBesideABody(t *testing.T, b faultyBucket, _ *interrup
 	b.wantBodies(t, 1)
 	if got := b.number(t, "SELECT COUNT(*) FROM data_table"); got != 0 {
 		t.Errorf("got %d rows, want none", got)
+	}
+}
+
+func TestDeleteFromABucketTakesFewRoundTrips(t *testing.T) {
+	t.Parallel()
+	dsn := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0").Database()
+	f := newFaulty(t, dsn)
+	b := open(t, dsn, sqlstore.Config{Connector: f, Bucket: newBucketConfig()})
+	store, db, trips := objects.New(b), plain(t, dsn), f.countRoundTrips()
+
+	want := map[int]int32{1000: 4, smallestBody: 5}
+	if !strings.Contains(b.Limits().Engine, "MariaDB") {
+		want = map[int]int32{1000: 9, smallestBody: 10}
+	}
+
+	for size, want := range want {
+		mustPut(t, store, strconv.Itoa(size), size, objects.PutOptions{})
+		wantSuccess(t, store.Delete(t.Context(), objects.Key(strconv.Itoa(size)), objects.Condition{IfPresent: true}))
+		if got := trips.Load(); got != want {
+			t.Errorf("%d bytes: got %d round trips, want %d", size, got, want)
+		}
+	}
+
+	for query, want := range map[string]int{
+		"SELECT COUNT(*) FROM data_table":                     0,
+		"SELECT COUNT(*) FROM framedb_objects":                0,
+		"SELECT SUM(bytes) FROM framedb_usage":                0,
+		"SELECT COUNT(*) FROM framedb_uploads WHERE dead = 1": 1,
+		"SELECT COUNT(*) FROM framedb_uploads WHERE dead = 2": 2,
+	} {
+		if got := number(t, db, query); got != want {
+			t.Errorf("%s: got %d, want %d", query, got, want)
+		}
 	}
 }

@@ -109,6 +109,9 @@ const joinedTables = " FROM (SELECT 1 AS one) o LEFT JOIN framedb_objects m ON m
 // clause: after `key` = 'a', TiDB puts 'a' in place of the column, although it may hold 'a '.
 const isPadded = "`key` LIKE '% '"
 
+// rowDigest selects the fields of a row from data_table d, which may lack it.
+const rowDigest = "d.`key` IS NOT NULL, COALESCE(d." + isPadded + ", 0), COALESCE(LENGTH(d.data), 0), CRC32(COALESCE(d.data, ''))"
+
 // statements are prepared once for each connection, by database/sql.
 type statements struct {
 	read                           *sql.Stmt // a row's bytes with its metadata; nothing when there is no row, or in a bucket no metadata
@@ -126,7 +129,8 @@ type statements struct {
 	announced                      *sql.Stmt // likewise; finds an announcement that is not older than a limit
 
 	// These are compound statements, and nil unless the database is that of a bucket on MariaDB.
-	placeAndLock, wholeRow, wholeBody *sql.Stmt
+	placeAndLock, placeAndLockBoth *sql.Stmt
+	wholeRow, wholeBody, wholeDrop *sql.Stmt
 }
 
 func (b *Backend) prepareAll(ctx context.Context) (statements, error) {
@@ -149,6 +153,8 @@ func (b *Backend) prepareAll(ctx context.Context) (statements, error) {
 	lock := "SELECT " + d.now + ", version, expires, meta FROM framedb_objects WHERE k = ?" + d.forUpdate
 	setMeta := "UPDATE framedb_objects SET version = ?, expires = ?, meta = ?" + b.clearSeq() + " WHERE k = ?" +
 		" AND NOT EXISTS (SELECT 1 FROM data_table WHERE `key` = ? AND LENGTH(`key`) > ?)"
+	const dropRow = "DELETE FROM data_table WHERE `key` = ? AND LENGTH(`key`) = ?"
+	const dropMeta = "DELETE FROM framedb_objects WHERE k = ?"
 	const finish = "DELETE FROM framedb_uploads WHERE version = ? AND dead = 0"
 	const addUsage = "UPDATE framedb_usage SET bytes = bytes + ? WHERE slot = ?"
 
@@ -156,16 +162,16 @@ func (b *Backend) prepareAll(ctx context.Context) (statements, error) {
 		{&s.read, read},
 		{&s.readAny, selectData + joinedTables},
 		{&s.now, "SELECT " + d.now},
-		{&s.stat, "SELECT " + d.now + ", m.meta, d.`key` IS NOT NULL, COALESCE(d." + isPadded + ", 0), COALESCE(LENGTH(d.data), 0), CRC32(COALESCE(d.data, ''))" + joinedTables},
+		{&s.stat, "SELECT " + d.now + ", m.meta, " + rowDigest + joinedTables},
 		{&s.chunks, "SELECT n, sum, data FROM framedb_chunks WHERE version = ? AND n >= ? AND n < ? ORDER BY n"},
 		{&s.place, place},
 		{&s.lock, lock},
 		{&s.lockRow, "SELECT " + isPadded + ", COALESCE(LENGTH(data), 0), CRC32(COALESCE(data, '')) FROM data_table WHERE `key` = ?" + d.forUpdate},
 		{&s.lockData, "SELECT data FROM data_table WHERE `key` = ?" + d.forUpdate},
 		{&s.putRow, "INSERT INTO data_table (`key`, data) VALUES (?, ?)" + d.orReplace("data")},
-		{&s.dropRow, "DELETE FROM data_table WHERE `key` = ? AND LENGTH(`key`) = ?"},
+		{&s.dropRow, dropRow},
 		{&s.setMeta, setMeta},
-		{&s.dropMeta, "DELETE FROM framedb_objects WHERE k = ?"},
+		{&s.dropMeta, dropMeta},
 		{&s.trace, b.insertTraces(1)},
 		{&s.newMeta, insertMetas(1)},
 		{&s.newRow, insertRows(1)},
@@ -185,7 +191,11 @@ func (b *Backend) prepareAll(ctx context.Context) (statements, error) {
 			statement{&s.usageWithMeta, "SELECT (SELECT meta FROM framedb_objects WHERE k = ?), " + used})
 	}
 	if b.bucket != nil && engineOf(b.limits.Engine) == wire.EngineMariaDB {
+		lockBoth := "SELECT " + d.now + ", m.version, m.expires, m.meta, " + rowDigest +
+			" FROM framedb_objects m LEFT JOIN data_table d ON d.`key` = ? WHERE m.k = ?" + d.forUpdate
 		all = append(all,
+			statement{&s.placeAndLockBoth, compound(place, lockBoth)},
+			statement{&s.wholeDrop, compound(dropRow, dropMeta, b.insertTraces(1), addUsage, failWithoutRow)},
 			statement{&s.placeAndLock, compound(place, lock)},
 			statement{&s.wholeRow, compound(insertMetas(1), insertRows(1), addUsage, failWithoutRow)},
 			statement{&s.wholeBody, compound(finish, failWithoutRow, b.putChunks(1), setMeta, failWithoutRow, addUsage, failWithoutRow)})
@@ -213,7 +223,7 @@ func (s *statements) close() {
 	for _, stmt := range []*sql.Stmt{
 		s.read, s.stat, s.now, s.chunks, s.place, s.lock, s.lockRow, s.lockData, s.putRow, s.dropRow, s.setMeta, s.dropMeta,
 		s.begin, s.touch, s.finish, s.retire, s.putChunk, s.putChunks, s.newMeta, s.newRow, s.readAny, s.addUsage, s.usage, s.usageWithMeta,
-		s.announced, s.trace, s.placeAndLock, s.wholeRow, s.wholeBody,
+		s.announced, s.trace, s.placeAndLock, s.placeAndLockBoth, s.wholeRow, s.wholeBody, s.wholeDrop,
 	} {
 		if stmt != nil {
 			stmt.Close()
