@@ -191,7 +191,7 @@ func (c catalog) CheckDatabase(ctx context.Context) error {
 	if b.watching.hasIndex.Load() {
 		trees = append(trees, b.objectsBySeq())
 	}
-	for _, create := range allTables() {
+	for _, create := range append(allTables(), createCommonTrace) {
 		trees = append(trees, tableOf(create)+" FORCE INDEX (PRIMARY)")
 	}
 

@@ -150,7 +150,7 @@ func (t bareTables) removeBatch(ctx context.Context, table string, removal *body
 }
 
 func (t bareTables) Drop(ctx context.Context) error {
-	for _, create := range slices.Concat([]string{createRoom}, allTables()) {
+	for _, create := range slices.Concat([]string{createRoom, createCommonTrace}, allTables()) {
 		if _, err := t.b.change(ctx, "DROP TABLE IF EXISTS "+tableOf(create)); err != nil {
 			return err
 		}

@@ -70,7 +70,9 @@ func (b *Backend) lockKeyAndRow(ctx context.Context, tx *sql.Tx, key objects.Key
 }
 
 // dropsByCompound leaves out a key without bytes, as fitsCompound does. Each other key has an object, and so leaves a trace.
-func (h *lockedKey) dropsByCompound() bool { return h.b.stmt.wholeDrop != nil && h.size > 0 }
+func (h *lockedKey) dropsByCompound() bool {
+	return h.b.stmt.wholeDrop != nil && h.size > 0 && !h.b.leavesCommonTrace()
+}
 
 // dropByCompound has the steps of drop that follow retireParts.
 func (h *lockedKey) dropByCompound(ctx context.Context) error {

@@ -167,6 +167,7 @@ type server struct {
 	announcements groupcommit.Queue[[]version]
 	spares        spares
 	watching      watching
+	fullDisk      fullDisk
 
 	answerLimit time.Duration // answerTimeout, unless a test shortens it
 }
@@ -255,6 +256,8 @@ func (b *Backend) prepare(ctx context.Context, rebuilding bool) error {
 	if err != nil {
 		return err
 	}
+
+	b.prepareCommonTrace(ctx)
 	return b.retry(ctx, never, "prepare", func(ctx context.Context) error {
 		b.stmt.close()
 		stmt, err := b.prepareAll(ctx)

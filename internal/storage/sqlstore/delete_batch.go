@@ -26,12 +26,17 @@ func (b *Backend) DeleteBatch(ctx context.Context, keys []objects.Key) map[objec
 func (b *Backend) deleteAll(ctx context.Context, keys []objects.Key, only map[objects.Key]bodies.Name) map[objects.Key]error {
 	results := make(map[objects.Key]error, len(keys))
 
+	// A batch should not fail for its traces, because MariaDB may abort if it must roll one back on a full disk.
+	if !b.leavesCommonTrace() && b.cannotGrow(ctx) {
+		b.switchToCommonTrace(ctx)
+	}
+
 	// In this order, all transactions lock their keys alike.
 	for rest := slices.Sorted(slices.Values(keys)); len(rest) > 0 && !b.mustSparePages(); {
 		d := &batchDeletion{b: b, keys: rest[:min(len(rest), maxList)], only: only}
 
 		err := d.commit(ctx)
-		// Single deletes find the keys that a damaged page concerns. On a full disk, they need less room for their traces.
+		// Single deletes find the keys that a damaged page concerns. On a full disk, they need less room, and wait for it.
 		if isDamagedPage(err) || errors.Is(err, wire.ErrDiskFull) {
 			break
 		} else if err != nil {

@@ -3,11 +3,13 @@ package sqlstore
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"math"
 	"slices"
 	"time"
 
 	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/peers/clocks"
 )
 
@@ -60,15 +62,20 @@ func (b *Backend) Sweep(ctx context.Context, ages objects.SweepAges) (objects.Sw
 	} else if b.isScarce(ctx) {
 		rules.Replaced = 0
 	}
+
 	var s objects.Swept
+	var diskFull error
 	for _, step := range []func(context.Context, sweepRules, *objects.Swept) error{
 		b.sweepExpired, b.sweepForRoom, b.sweepHidden, sweepVersions, b.sweepTraces, b.sweepStale, b.sweepForeign,
 	} {
-		if err := step(ctx, rules, &s); err != nil {
+		if err := step(ctx, rules, &s); errors.Is(err, wire.ErrDiskFull) { // the later steps make room for the next sweep
+			diskFull = err
+			b.switchToCommonTrace(ctx)
+		} else if err != nil {
 			return s, err
 		}
 	}
-	return s, nil
+	return s, diskFull
 }
 
 // list collects the first column of a query's rows.

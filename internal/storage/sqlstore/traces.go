@@ -40,6 +40,11 @@ func (h *lockedKey) leaveTrace(ctx context.Context) error {
 }
 
 func (b *Backend) leaveTraces(ctx context.Context, tx *sql.Tx, now int64, traces ...[]byte) error {
+	if b.leavesCommonTrace() {
+		_, err := tx.ExecContext(ctx, upsertCommonTrace, now)
+		return err
+	}
+
 	var args []any
 	for _, trace := range traces {
 		args = append(args, trace, now)
@@ -72,26 +77,41 @@ func (b *Backend) checkNotDeleted(ctx context.Context, tx *sql.Tx, key objects.K
 		return err
 	}
 
-	if traces > 0 || time.Since(began) > traceTrust {
+	hasCommon, err := b.hasCommonTrace(ctx, tx)
+	if err != nil {
+		return err
+	}
+
+	if traces > 0 || hasCommon || time.Since(began) > traceTrust {
 		return wire.Errorf(wire.CodeOutcomeUnknown, "put %q: the object may have been stored and deleted meanwhile", key)
 	}
 	return nil
 }
 
 func (b *Backend) sweepTraces(ctx context.Context, rules sweepRules, _ *objects.Swept) error {
-	old := "dead = 2 AND touched <= " + b.dialect.now + " - ?"
-	age := milliseconds(traceLife)
+	if rules.trusted == 0 {
+		return nil
+	}
 
-	for rules.trusted != 0 {
-		traces, err := list[any](ctx, b, "SELECT version FROM framedb_uploads WHERE "+old+" LIMIT ?", age, sweepTraces)
+	old, age := "touched <= "+b.dialect.now+" - ?", milliseconds(traceLife)
+	if err := b.dropTraces(ctx, old, age); err != nil {
+		return err
+	}
+	return b.sweepCommonTrace(ctx, old, age)
+}
+
+// dropTraces deletes the traces that meet a condition with one argument.
+func (b *Backend) dropTraces(ctx context.Context, condition string, argument int64) error {
+	condition = "dead = 2 AND " + condition
+	for {
+		traces, err := list[any](ctx, b, "SELECT version FROM framedb_uploads WHERE "+condition+" LIMIT ?", argument, sweepTraces)
 		if err != nil || len(traces) == 0 {
 			return err
 		}
 
-		_, err = b.change(ctx, "DELETE FROM framedb_uploads WHERE version "+inList(traces)+" AND "+old, append(traces, age)...)
+		_, err = b.change(ctx, "DELETE FROM framedb_uploads WHERE version "+inList(traces)+" AND "+condition, append(traces, argument)...)
 		if err != nil || len(traces) < sweepTraces {
 			return err
 		}
 	}
-	return nil
 }
