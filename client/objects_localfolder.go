@@ -1,16 +1,21 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/localfile"
 )
+
+// localBatch is how many small objects of a folder are in memory at once.
+const localBatch = 128
 
 // LocalFolder is a folder of objects as a directory on this machine.
 type LocalFolder struct {
@@ -53,13 +58,52 @@ func (c *Client) LocalFolder(ctx context.Context, id wire.FrameDBID, folder stri
 	}
 	f := &LocalFolder{Path: root.Name, root: root}
 
-	for name, info := range listed {
-		if err := c.addToFolder(ctx, f, id, name, info, opts); err != nil {
-			f.Close()
-			return nil, err
-		}
+	if err := c.fillFolder(ctx, f, id, folder, listed, opts); err != nil {
+		f.Close()
+		return nil, err
 	}
 	return f, nil
+}
+
+// fillFolder gets the objects whose paths would be copies anyway with one request for many.
+func (c *Client) fillFolder(ctx context.Context, f *LocalFolder, id wire.FrameDBID, folder string, listed map[string]objects.Info, opts LocalOptions) error {
+	var small []objects.Key
+	for name, info := range listed {
+		isSmall := info.Size <= localfile.MostCopied && !info.Linked && !strings.HasSuffix(string(info.Key), "/")
+		if isSmall && !opts.NoFetch {
+			small = append(small, info.Key)
+		} else if err := c.addToFolder(ctx, f, id, name, info, opts); err != nil {
+			return err
+		}
+	}
+
+	for keys := range slices.Chunk(small, localBatch) {
+		contents, err := c.storeThroughAgent(id).GetMany(ctx, keys, localfile.MostCopied)
+		if err != nil {
+			return err
+		}
+
+		for _, content := range contents {
+			name := strings.TrimPrefix(string(content.Info.Key), folder)
+			if content.Err == nil {
+				err = f.write(name, content.Data)
+			} else { // the object may have grown since the listing
+				err = c.addToFolder(ctx, f, id, name, listed[name], opts)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (f *LocalFolder) write(name string, data []byte) error {
+	path := localfile.Path{Name: filepath.Join(f.Path, filepath.FromSlash(name))}
+	if err := os.MkdirAll(filepath.Dir(path.Name), 0o700); err != nil {
+		return err
+	}
+	return path.Write(bytes.NewReader(data), int64(len(data)))
 }
 
 // listLocalFolder returns the objects by their names in the directory. The name of an object that
@@ -116,7 +160,7 @@ func (c *Client) addToFolder(ctx context.Context, f *LocalFolder, id wire.FrameD
 		return err
 	}
 
-	// A copy needs no open file, so a folder may have any number of small objects.
+	// A copy needs no open file, so a folder may have any number of copies.
 	stat, err := os.Lstat(o.Path)
 	isCopy := err == nil && stat.Mode().IsRegular() && !o.isOriginal
 	if isCopy && os.Link(o.Path, path) == nil {

@@ -5,6 +5,7 @@ package integration
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -129,6 +130,25 @@ func TestLocalObject(t *testing.T) {
 		} {
 			if _, err := c.LocalFolder(t.Context(), "corpus", folder, client.LocalOptions{}); !errors.Is(err, want) {
 				t.Errorf("%s: got %v, want %v", folder, err, want)
+			}
+		}
+	})
+
+	t.Run("gives a folder with more small objects than one request brings", func(t *testing.T) {
+		const count = 130
+		for i := range count {
+			a.put("corpus", objects.Key(fmt.Sprintf("many/%d/%d", i%3, i)), data[:i])
+		}
+
+		f, err := c.LocalFolder(t.Context(), "corpus", "many/", client.LocalOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer f.Close()
+
+		for i := range count {
+			if got, err := os.ReadFile(fmt.Sprintf("%s/%d/%d", f.Path, i%3, i)); err != nil || !bytes.Equal(got, data[:i]) {
+				t.Errorf("got %d bytes and %v, want %d", len(got), err, i)
 			}
 		}
 	})

@@ -12,6 +12,7 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import cv2
 import numpy as np
@@ -199,6 +200,30 @@ def test_local_gives_a_folder_as_a_directory(corpus: framedb.Objects, temporary:
         files = [path for path in Path(folder).rglob("*") if path.is_file()]
         assert {str(path.relative_to(folder)): path.read_bytes() for path in files} == want
         assert Path(folder, "marker").is_dir()
+    assert not list(temporary.iterdir())
+
+
+def test_local_folder_asks_for_small_objects_together(corpus: framedb.Objects, monkeypatch: pytest.MonkeyPatch) -> None:
+    want = {f"{i % 3}/{i}": DATA[:i] for i in range(130)} | {"large": DATA}
+    for name, data in want.items():
+        corpus.put(f"many/{name}", data)
+    find_file = Mock(wraps=corpus._find_file)
+    monkeypatch.setattr(corpus, "_find_file", find_file)
+
+    with corpus.local("many/") as folder:
+        assert {name: Path(folder, name).read_bytes() for name in want} == want
+    assert [call.args[0] for call in find_file.call_args_list] == ["many/large"]
+
+
+def test_local_folder_fails_if_a_listed_object_is_gone(
+    corpus: framedb.Objects, temporary: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    listing = [corpus.put("gone/a", b"a"), corpus.put("gone/b", b"b")]
+    monkeypatch.setattr(corpus, "list", lambda _: listing)
+    corpus.delete("gone/b")
+
+    with pytest.raises(framedb.NotFoundError), corpus.local("gone/"):
+        pass
     assert not list(temporary.iterdir())
 
 

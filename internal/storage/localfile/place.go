@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// mostCopied is the size up to which an object has no file on the node, so that a link to it
+	// MostCopied is the size up to which an object has no file on the node, so that a link to it
 	// could not be resolved.
-	mostCopied = 128 << 10
+	MostCopied = 128 << 10
 	// copyStride is how many bytes are copied between two looks at the context.
 	copyStride = 64 << 20
 )
@@ -37,7 +37,7 @@ const whyNoOriginal = "this program cannot open the linked file by its name: " +
 //
 // whyCopied is empty unless a large file was copied for a reason that the user can remove.
 func (p *Path) Place(ctx context.Context, from Source) (whyCopied string, err error) {
-	if from.Size > mostCopied {
+	if from.Size > MostCopied {
 		var target string
 		if target, whyCopied = p.linkTarget(from); target != "" {
 			return "", explain(os.Symlink(target, p.Name))

@@ -23,7 +23,7 @@ from typing import IO
 from .link import NO_ORIGINAL, NoLinkError, link_target, name_of
 
 _PREFIX = "framedb-local-"
-_MOST_COPIED = 128 << 10  # such an object has no file on the node, so a link to it could not be resolved
+MOST_COPIED = 128 << 10  # such an object has no file on the node, so a link to it could not be resolved
 
 _log = logging.getLogger("framedb")
 _has_advised = False
@@ -75,11 +75,11 @@ def placed(file: IO[bytes], path: Path, unguarded: bool, is_original: bool = Fal
 
     with contextlib.ExitStack() as resources:
         try:
-            if size <= _MOST_COPIED:
+            if size <= MOST_COPIED:
                 raise NoLinkError
             target = link_target(file.fileno(), unguarded, resources)
         except NoLinkError as why:
-            _copy(file, path, size, NO_ORIGINAL if is_original and size > _MOST_COPIED else str(why))
+            _copy(file, path, size, NO_ORIGINAL if is_original and size > MOST_COPIED else str(why))
         else:
             with _explained():
                 path.symlink_to(target)

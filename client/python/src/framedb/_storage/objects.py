@@ -309,7 +309,8 @@ class Objects:
         if key.endswith("/"):
             if checksum:
                 raise invalid("checksum", "a folder has none: omit it")
-            with local_folder(key, self.list(key), partial(self.local, unguarded=unguarded)) as directory:
+            path_of = partial(self.local, unguarded=unguarded)
+            with local_folder(key, self.list(key), path_of, self.get_many) as directory:
                 yield directory
             return
 
