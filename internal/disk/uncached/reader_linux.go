@@ -25,6 +25,9 @@ func NewReader(f *os.File) io.ReadCloser {
 	return r
 }
 
+// Drop frees the pages of a file that the disk has, so the next read reaches the disk or the server.
+func Drop(f *os.File) { unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) }
+
 type directReader struct {
 	file   *os.File
 	buffer []byte // mapped; nil after Close

@@ -9,3 +9,6 @@ import (
 
 // NewReader reads through the page cache.
 func NewReader(f *os.File) io.ReadCloser { return f }
+
+// Drop does nothing, so a read may come from the page cache.
+func Drop(*os.File) {}

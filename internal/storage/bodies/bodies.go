@@ -46,6 +46,8 @@ type Section struct {
 	Doubt bool
 	// Check asks for the bytes of the disk or the store. Caches are neither used nor changed.
 	Check bool
+	// IsLast says that the bytes will probably not be read again, so the page cache need not keep them.
+	IsLast bool
 }
 
 // MissingError wraps the ErrCorrupt of a store that does not show a body. See Bucket.Lag.

@@ -177,7 +177,19 @@ func (d *Dir) Open(_ context.Context, s bodies.Section) (io.ReadCloser, error) {
 	if s.Doubt || s.Check {
 		return uncached.NewReader(f), nil
 	}
+	if s.IsLast {
+		return lastRead{f}, nil
+	}
 	return f, nil
+}
+
+// lastRead is a file that leaves the page cache when it is closed. So the completion of an upload
+// writes into the memory of the parts that it has read, and evicts nothing else.
+type lastRead struct{ *os.File }
+
+func (r lastRead) Close() error {
+	uncached.Drop(r.File)
+	return r.File.Close()
 }
 
 // Remove implements bodies.Store.

@@ -117,11 +117,13 @@ func (b *ownBody) Close() error {
 
 // readCached reads those of a body's next bytes that need no call to the disk.
 func readCached(body io.Reader, p []byte) int {
-	file, isFile := body.(*os.File)
-	if !isFile {
-		return 0
-	}
-
 	const atPosition = -1
-	return localfile.ReadCached(file, p, atPosition)
+
+	switch file := body.(type) {
+	case *os.File:
+		return localfile.ReadCached(file, p, atPosition)
+	case lastRead:
+		return localfile.ReadCached(file.File, p, atPosition)
+	}
+	return 0
 }

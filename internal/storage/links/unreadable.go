@@ -10,6 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/disk/uncached"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/storage/unreadable"
 	"github.com/framedb/framedb/internal/text/glob"
@@ -168,7 +169,7 @@ func readFirstByte(ctx context.Context, t tree, name string) error {
 	defer r.Close()
 
 	if section, isFile := r.(*fileSection); isFile {
-		dropCached(section.opened) // the page cache would answer for a dead disk
+		uncached.Drop(section.opened) // the page cache would answer for a dead disk
 	} else {
 		defer context.AfterFunc(ctx, func() { r.Close() })() // a response outlives its context
 	}

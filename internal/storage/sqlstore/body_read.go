@@ -231,6 +231,7 @@ func (o *bodyObject) open(ctx context.Context, doubt bool) (err error) {
 	if o.body == nil {
 		from, to := o.blocks()
 		section := bodies.Section{Name: bodies.Name(o.meta.version), Size: o.meta.size, Offset: from, Length: to - from, Doubt: doubt, Check: o.checking}
+		section.IsLast = o.b.tables == hiddenTables // the only hidden bodies are the parts of uploads
 		o.body, err = o.store().Open(ctx, section)
 	}
 	return err
