@@ -24,6 +24,8 @@ const (
 	// writeBuffer is the send buffer of a unix socket. Linux doubles it, which halves the wake-ups
 	// for a large frame. A larger one would leave less of a frame to be spliced; see package resp.
 	writeBuffer = 208 << 10
+	// commandBuffer is go-redis' buffer for commands. A value that does not fit takes three writes, and each wakes Redis.
+	commandBuffer = 128 << 10
 	// StallTimeout is how long the master may be silent during a command.
 	StallTimeout = 5 * time.Second
 )
@@ -281,6 +283,7 @@ func (l *link) client(p purpose) (*redis.Client, error) {
 		opts := redis.Options{
 			Network: network, Addr: addr, Username: user, Password: password,
 			Protocol:              2,
+			WriteBufferSize:       commandBuffer,
 			DisableIdentity:       true,
 			MaxRetries:            -1,
 			DialerRetries:         1,
