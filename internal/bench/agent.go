@@ -29,6 +29,7 @@ type agent struct {
 	*server
 	binary      string
 	dir, socket string
+	s3Addr      string // empty without enableS3
 	args, env   []string
 	api         *client.Client
 }

@@ -37,21 +37,13 @@ func measureCopies(b *bench) {
 
 func compareCopies(b *bench) {
 	f := b.startFleetAgents()
-	must(f.agent.api.CreateBucket(b.ctx, wire.CreateBucket{Name: s3Bucket, NodeTag: fleetTag, Copies: 3}, 0))
-	members := f.awaitCopies().Members
-
-	// Two of three programs run beside a standby.
-	standby := members[slices.IndexFunc(members, func(m wire.StorageMember) bool { return !m.Active })].Node
-	var ours *objectWay
-	for _, n := range f.nodes {
-		if n.name == standby {
-			ours = b.goWay("three copies", n.agent, s3Bucket, f.storePIDs())
-		}
-	}
+	standby := f.createCopies()
+	ours := b.goWay("three copies", standby, s3Bucket, f.storePIDs())
 	minio := b.startMinIOCluster()
 	peer := minio.s3Way()
 
-	b.compareCosts(costComparison{ours: []*objectWay{ours}, peer: peer}, putsAndGets(1, 100<<10, segmentSize)...)
+	comparison := costComparison{ours: []*objectWay{b.withTouchedMemory(ours)}, peer: b.withTouchedMemory(peer)}
+	b.compareCosts(comparison, putsAndGets(1, 100<<10, segmentSize)...)
 
 	// The sweep has yet to free the deleted objects, so this bucket is a new one.
 	const stored = "stored"
@@ -69,6 +61,15 @@ func compareCopies(b *bench) {
 	}
 	accepted := float64(load.Size * load.Objects)
 	b.report("three copies: disk for a stored byte", oursOnDisk/accepted, "bytes", goal{}, fmt.Sprintf("MinIO: %.2f", theirsOnDisk/accepted))
+}
+
+// createCopies creates a bucket with three copies. It returns the agent of a standby, beside which two of three programs run.
+func (f *fleet) createCopies() *agent {
+	must(f.agent.api.CreateBucket(f.ctx, wire.CreateBucket{Name: s3Bucket, NodeTag: fleetTag, Copies: 3}, 0))
+	members := f.awaitCopies().Members
+
+	standby := members[slices.IndexFunc(members, func(m wire.StorageMember) bool { return !m.Active })].Node
+	return f.nodes[slices.IndexFunc(f.nodes, func(n *fleetNode) bool { return n.name == standby })].agent
 }
 
 func usageOf(pattern string) (bytes float64) {

@@ -62,7 +62,8 @@ func (b *bench) startFleet() *fleet {
 	return f
 }
 
-func (b *bench) startFleetAgents() *fleet {
+// startFleetAgents calls each of configure with each agent, before that starts.
+func (b *bench) startFleetAgents(configure ...func(*agent)) *fleet {
 	f := &fleet{videoBench: videoBench{bench: b}}
 
 	var agents []*agent
@@ -76,6 +77,9 @@ func (b *bench) startFleetAgents() *fleet {
 		a.writeSecret(secret)
 		a.args = append(a.args, "--advertise", host, "--listen", host+":15000", "--node-name", name, "--node-tag", fleetTag, "--join", seed, "--expect", "3")
 		a.env = append(a.env, "FRAMEDB_RAFT_BIND="+host+":15001", "FRAMEDB_GOSSIP_BIND="+host+":15002", "FRAMEDB_REDIS_PORT=0")
+		for _, change := range configure {
+			change(a)
+		}
 
 		// On one machine, every agent is local. A client that left a busy one would never return.
 		own := configFor(a)

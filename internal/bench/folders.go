@@ -40,13 +40,16 @@ type folderRow struct {
 type engineGoals struct{ mariaDB, sqlite float64 }
 
 func (g engineGoals) of(s *folderSystem) goal {
-	if s.engine == wire.EngineSQLite {
+	switch s.engine {
+	case wire.EngineSQLite:
 		return goal{upper: g.sqlite}
+	case wire.EngineMariaDB:
+		return goal{upper: g.mariaDB}
 	}
-	return goal{upper: g.mariaDB}
+	return goal{}
 }
 
-// folderComparison compares a bucket on each engine with MinIO.
+// folderComparison compares buckets with MinIO.
 type folderComparison struct {
 	*bench
 	ours []*folderSystem
@@ -57,18 +60,32 @@ type folderComparison struct {
 
 // measureFolders measures the calls on folders, and the puts whose cost depends on the engine.
 func measureFolders(b *bench) {
-	for _, program := range []string{"minio", "mc"} {
-		if _, err := exec.LookPath(program); err != nil {
-			fmt.Fprintf(os.Stderr, "bench: skipping the group folders: %s is not in PATH; conda-forge has the packages minio-server and minio-client\n", program)
-			return
-		}
+	if !hasFolderPeer() {
+		return
 	}
 
-	c := &folderComparison{bench: b, peer: b.startFolderPeer(), stored: map[string][]string{}}
-	c.ours = []*folderSystem{b.startFolderBucket(wire.EngineMariaDB), b.startFolderBucket(wire.EngineSQLite)}
-
-	// MinIO scans its objects in the background, so the rows that need many come last.
+	c := b.newFolderComparison(b.startMinIO(), b.startFolderBucket(wire.EngineMariaDB), b.startFolderBucket(wire.EngineSQLite))
 	check(b.try(c.compareIdleMemory))
+	c.compareCalls()
+}
+
+// hasFolderPeer reports whether MinIO and mc are installed, and says so if they are not.
+func hasFolderPeer() bool {
+	for _, program := range []string{"minio", "mc"} {
+		if _, err := exec.LookPath(program); err != nil {
+			fmt.Fprintf(os.Stderr, "bench: skipping the group: %s is not in PATH; conda-forge has the packages minio-server and minio-client\n", program)
+			return false
+		}
+	}
+	return true
+}
+
+func (b *bench) newFolderComparison(peer *s3System, ours ...*folderSystem) *folderComparison {
+	return &folderComparison{bench: b, ours: ours, peer: &folderSystem{s3System: peer}, stored: map[string][]string{}}
+}
+
+func (c *folderComparison) compareCalls() {
+	// MinIO scans its objects in the background, so the rows that need many come last.
 	c.comparePuts()
 	for _, row := range slices.Concat(c.changingRows(), c.readingRows()) {
 		c.compareRow(row)
@@ -158,7 +175,7 @@ func (c *folderComparison) compareRow(row folderRow) {
 	})
 }
 
-// takeTurns gives each system one turn in each round, and adds a row for each engine.
+// takeTurns gives each system one turn in each round, and adds a row for each bucket.
 func (c *folderComparison) takeTurns(name string, goals engineGoals, turn func(*folderSystem) callCost) {
 	systems, measured := c.systems(), map[*folderSystem][]callCost{}
 	for round := range c.rounds {
@@ -227,8 +244,7 @@ func (c *folderComparison) comparePuts() {
 			s.conn = must(dialHTTP("tcp", s.client.EndpointURL().Host))
 			defer s.conn.Close()
 
-			touchMemory(s.tempDir(), 2*load.Size*load.Objects)
-			return c.measureTurn(put.way(s), load, []string{callPut})[callPut]
+			return c.measureTurn(c.withTouchedMemory(put.way(s)), load, []string{callPut})[callPut]
 		})
 	}
 }

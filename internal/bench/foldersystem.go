@@ -31,7 +31,7 @@ const (
 // folderSystem is a bucket or MinIO, with the clients of the group folders.
 type folderSystem struct {
 	*s3System
-	engine wire.Engine    // empty for MinIO
+	engine wire.Engine    // selects the goals; empty for MinIO and in a fleet
 	store  *objects.Store // nil for MinIO
 
 	python      *storeProgram // nil until a row needs fsspec
@@ -42,8 +42,6 @@ type folderSystem struct {
 }
 
 func (s *folderSystem) isPeer() bool { return s.agent == nil }
-
-func (b *bench) startFolderPeer() *folderSystem { return &folderSystem{s3System: b.startMinIO()} }
 
 func (b *bench) startFolderBucket(engine wire.Engine) *folderSystem {
 	name, env := "MariaDB", []string{withMariaDB}
@@ -186,6 +184,20 @@ func (s *folderSystem) fsspec(call, key string) int {
 		check(fmt.Errorf("bench_folders.py has ended during the call %s: %w", call, err))
 	}
 	return must(strconv.Atoi(strings.TrimSpace(answer)))
+}
+
+// withTouchedMemory returns a way that touches the memory for three copies before each series of puts.
+// One touch for a turn would not do, because the sweep frees the objects of earlier series only later.
+func (b *bench) withTouchedMemory(way *objectWay) *objectWay {
+	touching, dir := *way, b.tempDir()
+	touching.prepare = func(l objectLoad) func() error {
+		work := way.prepare(l)
+		if l.Call == callPut {
+			touchMemory(dir, 3*l.Size*l.Objects)
+		}
+		return work
+	}
+	return &touching
 }
 
 // touchMemory fills and frees pages of the page cache. On a virtual machine, the first use of a page costs several

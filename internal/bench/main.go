@@ -40,7 +40,8 @@ var groups = []group{
 	{"fleet", measureFleet}, {"hops", measureHops}, {"batch", measureBatch}, {"job", measureJob},
 	{"links", measureLinks}, {"files", measureFiles}, {"recording", measureRecording}, {"busy", measureBusy}, {"personal", measurePersonal},
 	{"distant", measureDistant}, {"replicas", measureReplicas}, {"masters", measureMasters}, {"copies", measureCopies},
-	{"folders", measureFolders}, {"keys", measureManyKeys},
+	{"folders", measureFolders}, {"folders-remote", measureRemoteFolders}, {"folders-copies", measureCopiedFolders},
+	{"keys", measureManyKeys},
 }
 
 // bench holds the flags and the results. Like a test, a measurement stops at its first

@@ -180,13 +180,13 @@ func (c costCase) goal(call, way string) goal {
 
 		"put 100 KiB, bucket, S3": 0.9, "put 1 MiB, bucket, S3": 1.2,
 		"put 4 KiB, bucket, ingestion": 0.15, "put 100 KiB, bucket, ingestion": 0.4,
-		"put 100 KiB, three copies, Go": 1.1, "put 5 MB, three copies, Go": 1.8, "get 5 MB, three copies, Go": 0.4,
+		"put 100 KiB, three copies, Go": 1.1, "put 5 MB, three copies, Go": 1.4, "get 5 MB, three copies, Go": 0.4,
 
 		"put 1 MiB, instance, Go": 1, "put 5 MB, instance, Go": 1, "get 5 MB, instance, Go": 1.1,
 		"put 1 MiB, instance, S3": 1.7, "put 5 MB, instance, S3": 1.7,
 
 		"get 4 KiB, cluster, Python": 2.5, "get 100 KiB, cluster, Python": 1.6, "get 1 MiB, cluster, Python": 1.4,
-		"put 100 KiB, cluster, Python": 2.2, "put 5 MB, cluster, Python": 2,
+		"put 100 KiB, cluster, Python": 2, "put 5 MB, cluster, Python": 2,
 		"put 100 KiB, cluster, Go": 1.6, "put 1 MiB, cluster, Go": 1.6, "put 5 MB, cluster, Go": 1.1,
 		"get 4 KiB, cluster, FrameDB class": 1.5, "get 100 KiB, cluster, FrameDB class": 0.8,
 	}[c.subject(call, way)]}

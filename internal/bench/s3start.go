@@ -21,12 +21,20 @@ const s3Bucket = "disk"
 // startS3Agent starts an agent with tokens, and returns its S3 address. Each of FrameDB's systems has
 // an agent of its own, so that its processor time and its disk are not mixed with another's.
 func (b *bench) startS3Agent(env ...string) (*agent, string) {
-	a, addr, tokens := b.newAgent(), fmt.Sprint("127.0.0.1:", freePorts(1)[0]), filepath.Join(b.tempDir(), "tokens")
-	check(os.WriteFile(tokens, []byte(s3test.AccessKey+" writer "+s3test.SecretKey), 0o600))
-	a.env = append(a.env, "FRAMEDB_S3_LISTEN="+addr, "FRAMEDB_API_TOKENS_FILE="+tokens, "FRAMEDB_REDIS_PORT=0")
+	a := b.newAgent()
+	b.enableS3(a)
 	a.env = append(a.env, env...)
 	b.start(a)
-	return a, addr
+	return a, a.s3Addr
+}
+
+// enableS3 gives an agent that has not started an S3 address, and tokens.
+func (b *bench) enableS3(a *agent) {
+	tokens := filepath.Join(b.tempDir(), "tokens")
+	check(os.WriteFile(tokens, []byte(s3test.AccessKey+" writer "+s3test.SecretKey), 0o600))
+
+	a.s3Addr = fmt.Sprint("127.0.0.1:", freePorts(1)[0])
+	a.env = append(a.env, "FRAMEDB_S3_LISTEN="+a.s3Addr, "FRAMEDB_API_TOKENS_FILE="+tokens, "FRAMEDB_REDIS_PORT=0")
 }
 
 func (b *bench) startInstance() *s3System { return b.startPersistent("instance", wire.StorageSpec{}) }
