@@ -3,7 +3,7 @@ package actors
 import (
 	"context"
 
-	"github.com/framedb/framedb/actors/internal/spread"
+	"github.com/framedb/framedb/actors/memory/spread"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 )

@@ -1,6 +1,8 @@
 // Package actors is the supervision tree of one agent: the node actor, one actor for each
 // cluster or persistent instance that this node owns, and their children. Among them is the
 // assigner, which chooses owners while this node is the Raft leader.
+//
+// This package and those below it are not an API, and change freely. Programs import package client.
 package actors
 
 import (
@@ -15,16 +17,16 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/framedb/framedb/actors/instance"
-	"github.com/framedb/framedb/actors/internal/spread"
-	"github.com/framedb/framedb/actors/storage"
+	"github.com/framedb/framedb/actors/memory"
+	"github.com/framedb/framedb/actors/memory/spread"
+	"github.com/framedb/framedb/actors/persistent"
 	"github.com/framedb/framedb/actors/sweep"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/internal/agentparts"
-	"github.com/framedb/framedb/internal/crashlog"
-	"github.com/framedb/framedb/internal/replication/redisdial"
-	"github.com/framedb/framedb/internal/replication/sentinel"
+	"github.com/framedb/framedb/internal/lib/crashlog"
+	"github.com/framedb/framedb/internal/memory/redisdial"
+	"github.com/framedb/framedb/internal/memory/sentinel"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -55,7 +57,7 @@ type Config struct {
 	// Objects sweeps unreachable objects. Nil disables sweeping.
 	Objects sweep.Objects
 	// Counts configures the maintenance of reference counts. Nil disables it.
-	Counts *instance.Counts
+	Counts *memory.Counts
 	// Ingest returns the parent of the ingest actors; see intake.Intake.Actor. It may be nil.
 	Ingest func(ctx context.Context, jobs *sync.WaitGroup) actor.Actor
 	// Record is the job of the recorder actor. It runs until ctx ends, and may be nil.
@@ -83,8 +85,8 @@ type Config struct {
 	Registerer prometheus.Registerer
 	// Crashes records the crashes of actors; nil for none.
 	Crashes *crashlog.Log
-	// Timing holds the reconciliation intervals. The zero value means instance.DefaultTiming.
-	Timing instance.Timing
+	// Timing holds the reconciliation intervals. The zero value means memory.DefaultTiming.
+	Timing memory.Timing
 	// Restarts is the policy for crashed actors. The zero value means DefaultRestarts.
 	Restarts Restarts
 
@@ -96,9 +98,9 @@ type Config struct {
 type Storage struct {
 	// Driver deploys database servers. External handles instances on existing servers.
 	Driver, External deploy.StorageDriver
-	Database         storage.Database
+	Database         persistent.Database
 	// Backups is nil if backups are not configured.
-	Backups storage.Backups
+	Backups persistent.Backups
 	// InPod runs the databases of buckets in the agent's pod. It is nil outside Kubernetes.
 	InPod deploy.StorageDriver
 }
@@ -148,8 +150,8 @@ func New(cfg Config) (*Actors, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	if cfg.Timing == (instance.Timing{}) {
-		cfg.Timing = instance.DefaultTiming()
+	if cfg.Timing == (memory.Timing{}) {
+		cfg.Timing = memory.DefaultTiming()
 	}
 	if cfg.Restarts == (Restarts{}) {
 		cfg.Restarts = DefaultRestarts()

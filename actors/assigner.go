@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/framedb/framedb/actors/internal/job"
+	"github.com/framedb/framedb/actors/task"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/lib/retry"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -93,7 +93,7 @@ func (a *assigner) answer(ctx context.Context, in *owners, replaced map[wire.Nod
 	defer cancel()
 	silent := slices.DeleteFunc(slices.Clone(in.nodes), func(n *wire.Node) bool { return !replaced[n.Name] || in.alive[n.Name] })
 	answers := make([]bool, len(silent))
-	var wg job.Group
+	var wg task.Group
 	for i, n := range silent {
 		wg.Go(func() { answers[i] = a.cfg.Answers(ctx, n) })
 	}

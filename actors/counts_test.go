@@ -7,22 +7,22 @@ import (
 	"testing"
 	"time"
 
-	"github.com/framedb/framedb/actors/instance"
+	"github.com/framedb/framedb/actors/memory"
 	"github.com/framedb/framedb/actors/refcount"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
 // The owner processes queues, learns sizes, sweeps leaks and enforces retention for two
 // clusters, with separate metrics. It stops when a cluster is being removed.
 func TestOwnerMaintainsReferenceCounts(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	fx := newFixture(t, newMachine(t))
 	const shortInterval = 20 * time.Millisecond
-	fx.counts = &instance.Counts{
+	fx.counts = &memory.Counts{
 		Registerer: fx.registry, Sweep: frames.SweepConfig{Grace: time.Millisecond},
 		Timing: refcount.Timing{Queues: shortInterval, Leases: shortInterval, Sizes: shortInterval, Sweep: shortInterval, MaxBackoff: 100 * time.Millisecond},
 	}

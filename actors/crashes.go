@@ -9,11 +9,11 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/framedb/framedb/actors/instance"
-	"github.com/framedb/framedb/actors/internal/job"
-	"github.com/framedb/framedb/actors/storage"
+	"github.com/framedb/framedb/actors/memory"
+	"github.com/framedb/framedb/actors/persistent"
+	"github.com/framedb/framedb/actors/task"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/crashlog"
+	"github.com/framedb/framedb/internal/lib/crashlog"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -68,7 +68,7 @@ var _ crashListener = crashReporter{}
 
 func (r crashReporter) crashed(child *actor.PID, n int, delay time.Duration, reason any) {
 	r.metrics.restarts.Inc()
-	part, item := job.Identify(child)
+	part, item := task.Identify(child)
 	r.cfg.Crashes.Record(part, itemName(item), reason)
 	if item == (state.Item{}) || delay == 0 {
 		return
@@ -83,7 +83,7 @@ func (r crashReporter) crashed(child *actor.PID, n int, delay time.Duration, rea
 // restarted clears the record of a child actor. An item's own actor keeps its record until
 // a round succeeds.
 func (r crashReporter) restarted(child *actor.PID) {
-	if part, _ := job.Identify(child); !managesItem(part) {
+	if part, _ := task.Identify(child); !managesItem(part) {
 		r.crashes.clear(child.Id)
 	}
 }
@@ -110,7 +110,7 @@ func actorName(i state.Item, n int64) string {
 	if i.Storage != "" {
 		part = crashlog.Storage
 	}
-	return job.Name(part, i) + strconv.FormatInt(n, 10)
+	return task.Name(part, i) + strconv.FormatInt(n, 10)
 }
 
 // reportCrash stores the reason for a crash in the item's status. It keeps the rest of the
@@ -135,7 +135,7 @@ func crashReport(view *state.View, i state.Item, node wire.NodeName, reason stri
 		if !ok || row.Status.Owner != node {
 			return nil
 		}
-		return state.ReportStorage{ID: i.Storage, Status: storage.Crashed(*row, reason)}
+		return state.ReportStorage{ID: i.Storage, Status: persistent.Crashed(*row, reason)}
 	}
 	row, ok := view.Cluster(i.Cluster)
 	if !ok || row.Status.Owner != node {
@@ -145,6 +145,6 @@ func crashReport(view *state.View, i state.Item, node wire.NodeName, reason stri
 	for _, member := range view.InstancesOf(i.Cluster) {
 		stored = append(stored, *member)
 	}
-	r := instance.Crashed(*row, stored, reason)
+	r := memory.Crashed(*row, stored, reason)
 	return state.ReportCluster{Name: i.Cluster, Status: r.Status, Instances: r.Instances}
 }

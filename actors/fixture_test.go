@@ -18,15 +18,14 @@ import (
 	"github.com/redis/go-redis/v9/maintnotifications"
 
 	"github.com/framedb/framedb/actors"
-	"github.com/framedb/framedb/actors/instance"
+	"github.com/framedb/framedb/actors/memory"
 	"github.com/framedb/framedb/actors/sweep"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/process"
-	"github.com/framedb/framedb/internal/testkit/leaktest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/proctest"
-	"github.com/framedb/framedb/internal/testkit/storetest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/proctest"
+	"github.com/framedb/framedb/internal/test/testkit/storetest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -38,7 +37,7 @@ const (
 
 func TestMain(m *testing.M) {
 	redis.SetLogger(quietLogger{}) // go-redis logs every failed dial
-	leaktest.Main(m)
+	testkit.RunAndCheckLeaks(m)
 }
 
 type quietLogger struct{}
@@ -56,17 +55,17 @@ type fixture struct {
 	driver   deploy.Driver
 	storage  actors.Storage
 	objects  sweep.Objects
-	counts   *instance.Counts
+	counts   *memory.Counts
 	registry *prometheus.Registry
-	timing   instance.Timing
+	timing   memory.Timing
 	restarts actors.Restarts
 	owning   actors.Ownership // zero for the defaults
 	stop     func()
 }
 
 // shortTiming returns shorter intervals than the defaults.
-func shortTiming() instance.Timing {
-	t := instance.DefaultTiming()
+func shortTiming() memory.Timing {
+	t := memory.DefaultTiming()
 	t.Ready, t.Unready, t.Acted = 500*time.Millisecond, 200*time.Millisecond, 50*time.Millisecond
 	return t
 }
@@ -138,7 +137,7 @@ func (l *tlog) Write(line []byte) (int, error) {
 // eventually polls check until it returns nil, for up to a minute.
 func eventually(t *testing.T, check func() error) {
 	t.Helper()
-	polltest.Until(t, "waiting", check)
+	testkit.Until(t, "waiting", check)
 }
 
 // spec returns a spec in which only forced failovers are quick: Sentinel waits a minute.

@@ -3,7 +3,7 @@ package actors
 import (
 	"context"
 
-	"github.com/framedb/framedb/actors/instance"
+	"github.com/framedb/framedb/actors/memory"
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -17,16 +17,16 @@ import (
 // being changed), ErrUnavailable (the Sentinels do not agree on a master, or another node,
 // named in the error, owns the cluster), ctx.Err().
 func (a *Actors) Failover(ctx context.Context, name wire.ClusterName, to wire.FrameDBID) error {
-	return a.changeMaster(ctx, name, func(r *instance.Record) (<-chan error, func()) { return r.HandOver(to) })
+	return a.changeMaster(ctx, name, func(r *memory.Record) (<-chan error, func()) { return r.HandOver(to) })
 }
 
 // ForceMaster is like Failover, but also ends a wait for missing members, whose newer data is then
 // lost.
 func (a *Actors) ForceMaster(ctx context.Context, name wire.ClusterName, to wire.FrameDBID) error {
-	return a.changeMaster(ctx, name, func(r *instance.Record) (<-chan error, func()) { return r.ForceMaster(to) })
+	return a.changeMaster(ctx, name, func(r *memory.Record) (<-chan error, func()) { return r.ForceMaster(to) })
 }
 
-func (a *Actors) changeMaster(ctx context.Context, name wire.ClusterName, request func(*instance.Record) (<-chan error, func())) error {
+func (a *Actors) changeMaster(ctx context.Context, name wire.ClusterName, request func(*memory.Record) (<-chan error, func())) error {
 	if err := a.awaitOwner(ctx, name); err != nil {
 		return err
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/replication/sentinel"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/memory/sentinel"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 func TestSentinelFailoverIsRefused(t *testing.T) {
@@ -46,7 +46,7 @@ func TestSentinelFailoverIsRefused(t *testing.T) {
 // Nobody may demote the old master, so the pause of its writes expires. The same
 // happens when the agent dies.
 func TestReplacedMasterRejectsWritesAfterPause(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	fx := newFixture(t, newMachine(t)).start()
 	fx.create("alpha", spec(3))
@@ -76,7 +76,7 @@ func TestReplacedMasterRejectsWritesAfterPause(t *testing.T) {
 // the old master as soon as it hears of the failover. Sentinel would
 // leave it only 0.1 s for that, so the test delays the promotion until the pause.
 func TestSentinelFailoverLosesNoWrite(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	fx := newFixture(t, newMachine(t))
 	slowFailover := spec(3)
@@ -178,7 +178,7 @@ func (fx *fixture) chosenReplica(c *sentinel.Client, at wire.Endpoint) (chosen *
 }
 
 func TestHandoverLosesNoWrite(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	fx := newFixture(t, newMachine(t)).start()
 	fx.create("alpha", spec(3))
@@ -362,7 +362,7 @@ func (w *writers) expectAll(master *redis.Client) {
 
 // A Sentinel that is late to learn of a failover sends the new master the same command as this test.
 func TestMasterThatFollowsItsReplicaIsReinstated(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	patient := spec(2)
 	patient.DownAfter = 600_000 // so that Sentinel starts no failover

@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/framedb/framedb/actors/instance"
+	"github.com/framedb/framedb/actors/memory"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/lib/retry"
 )
 
 // lease is this node's right to act on its local view of the store. It lasts for a fixed
@@ -23,7 +23,7 @@ type lease struct {
 	until time.Time // guarded by mu
 }
 
-var _ instance.Lease = (*lease)(nil)
+var _ memory.Lease = (*lease)(nil)
 
 var errLeaseExpired = wire.Errorf(wire.CodeUnavailable, "this node's ownership lease has expired because the leader is unreachable")
 
@@ -31,7 +31,7 @@ func newLease(catchUp func(context.Context) error, duration time.Duration) *leas
 	return &lease{catchUp: catchUp, duration: duration, renewing: make(chan struct{}, 1)}
 }
 
-// Stands implements instance.Lease.
+// Stands implements memory.Lease.
 func (l *lease) Stands() bool { return l.remaining() > 0 }
 
 // remaining returns the remaining time by the monotonic clock or the wall clock, whichever is
@@ -43,7 +43,7 @@ func (l *lease) remaining() time.Duration {
 	return min(l.until.Sub(now), l.until.Round(0).Sub(now))
 }
 
-// Hold implements instance.Lease.
+// Hold implements memory.Lease.
 func (l *lease) Hold(ctx context.Context) (held context.Context, release func(), err error) {
 	if err := l.renew(ctx); err != nil {
 		return nil, nil, err

@@ -3,23 +3,23 @@ package actors
 import (
 	"context"
 
-	"github.com/framedb/framedb/actors/instance"
-	"github.com/framedb/framedb/actors/internal/job"
-	"github.com/framedb/framedb/actors/internal/member"
+	"github.com/framedb/framedb/actors/memory"
+	"github.com/framedb/framedb/actors/persistent/member"
 	"github.com/framedb/framedb/actors/routing"
+	"github.com/framedb/framedb/actors/task"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/crashlog"
-	"github.com/framedb/framedb/internal/storage/copies"
+	"github.com/framedb/framedb/internal/lib/crashlog"
+	"github.com/framedb/framedb/internal/persistent/copies"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
 // loops returns the children of the node actor that belong to no item.
-func (a *Actors) loops() []*job.Loop {
-	guard := &instance.CopyGuard{
+func (a *Actors) loops() []*task.Loop {
+	guard := &memory.CopyGuard{
 		Node: a.cfg.Node, View: a.cfg.Store.View, Alive: a.cfg.Alive,
 		Password: a.cfg.Driver.Password(), Sentinels: a.sentinels, Logger: a.log,
 	}
-	all := []*job.Loop{
+	all := []*task.Loop{
 		{Part: crashlog.Items, Run: a.watch},
 		{Part: crashlog.Dispatch, Run: (&dispatcher{Store: a.cfg.Store, records: a.records}).run},
 		{Part: crashlog.Assigner, Run: func(ctx context.Context) { (&assigner{Actors: a}).run(ctx) }},
@@ -27,18 +27,18 @@ func (a *Actors) loops() []*job.Loop {
 		{Part: crashlog.CopyGuard, Run: guard.Run},
 	}
 	if a.runner != nil {
-		all = append(all, &job.Loop{Part: crashlog.Members, Run: a.runner.Run})
+		all = append(all, &task.Loop{Part: crashlog.Members, Run: a.runner.Run})
 	}
 	if a.cfg.Record != nil {
-		all = append(all, &job.Loop{Part: crashlog.Recorder, Run: a.cfg.Record})
+		all = append(all, &task.Loop{Part: crashlog.Recorder, Run: a.cfg.Record})
 	}
 	if a.cfg.Move != nil {
-		all = append(all, &job.Loop{Part: crashlog.Mover, Run: a.cfg.Move})
+		all = append(all, &task.Loop{Part: crashlog.Mover, Run: a.cfg.Move})
 	}
 	if parts := a.cfg.Agent.Copies; parts != nil {
 		runner := &member.Runner{Copies: parts, Node: a.cfg.Node, Store: a.cfg.Store, Logger: a.log}
 		coordinator := &copies.Coordinator{Store: a.cfg.Store, Leader: a.cfg.Leader, Nodes: parts.Nodes, Logger: a.log}
-		all = append(all, &job.Loop{Part: crashlog.Copies, Run: runner.Run}, &job.Loop{Part: crashlog.Coordinator, Run: coordinator.Run})
+		all = append(all, &task.Loop{Part: crashlog.Copies, Run: runner.Run}, &task.Loop{Part: crashlog.Coordinator, Run: coordinator.Run})
 	}
 	return all
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/framedb/framedb/actors"
-	"github.com/framedb/framedb/internal/crashlog"
-	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/lib/crashlog"
+	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -55,7 +55,7 @@ func TestLoopsRestartAfterAPanic(t *testing.T) {
 			var running sync.WaitGroup
 			running.Go(func() { tree.Run(t.Context()) })
 			t.Cleanup(running.Wait)
-			polltest.Until(t, "the loop runs again", polltest.Holds(func() bool { return store.calls.Load() > 1 }))
+			testkit.Until(t, "the loop runs again", testkit.Holds(func() bool { return store.calls.Load() > 1 }))
 			if got := crashes.Recent(); len(got) != 1 || got[0].Part != part || got[0].Count != 1 {
 				t.Errorf("the crashes are %+v", got)
 			}

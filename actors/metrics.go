@@ -5,7 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/framedb/framedb/actors/instance"
+	"github.com/framedb/framedb/actors/memory"
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -69,9 +69,9 @@ type observer struct {
 	actor string
 }
 
-var _ instance.Observer = observer{}
+var _ memory.Observer = observer{}
 
-// Round implements instance.Observer.
+// Round implements memory.Observer.
 func (o observer) Round(elapsed time.Duration, err error) {
 	result := "ok"
 	if err != nil {
@@ -83,7 +83,7 @@ func (o observer) Round(elapsed time.Duration, err error) {
 	o.a.metrics.roundSeconds.Observe(elapsed.Seconds())
 }
 
-// Published implements instance.Observer.
+// Published implements memory.Observer.
 func (o observer) Published(n int) { o.a.metrics.published.Add(float64(n)) }
 
 // UsedMemory returns the bytes that the master of each cluster of this node used when it was last observed.
@@ -112,27 +112,27 @@ type redisGauges struct {
 type gauge struct {
 	desc *prometheus.Desc
 	// value returns the value. ok is false if it is unknown.
-	value func(m *instance.Member) (value float64, ok bool)
+	value func(m *memory.Member) (value float64, ok bool)
 }
 
 // gauges returns the gauges of the members of one cluster.
-func gauges(members []instance.Member) []gauge {
+func gauges(members []memory.Member) []gauge {
 	desc := func(name, help string) *prometheus.Desc {
 		return prometheus.NewDesc("framedb_redis_"+name, help, []string{"cluster", "framedb_id"}, nil)
 	}
-	seen := func(value func(i *instance.Info) int64) func(*instance.Member) (float64, bool) {
-		return func(m *instance.Member) (float64, bool) { return float64(value(&m.Info)), m.Answers() }
+	seen := func(value func(i *memory.Info) int64) func(*memory.Member) (float64, bool) {
+		return func(m *memory.Member) (float64, bool) { return float64(value(&m.Info)), m.Answers() }
 	}
 	return []gauge{
-		{desc("up", "1 when the member runs and answers."), func(m *instance.Member) (float64, bool) { return boolToFloat(m.Answers()), true }},
-		{desc("master", "1 when the member says that it is master."), func(m *instance.Member) (float64, bool) {
+		{desc("up", "1 when the member runs and answers."), func(m *memory.Member) (float64, bool) { return boolToFloat(m.Answers()), true }},
+		{desc("master", "1 when the member says that it is master."), func(m *memory.Member) (float64, bool) {
 			return boolToFloat(m.Info.Role == wire.RoleMaster), m.Answers()
 		}},
-		{desc("used_memory_bytes", "Memory that Redis uses."), seen(func(i *instance.Info) int64 { return i.UsedMemory })},
-		{desc("connected_clients", "Connections of clients."), seen(func(i *instance.Info) int64 { return i.Clients })},
-		{desc("keys", "Keys in database 0."), seen(func(i *instance.Info) int64 { return i.Keys })},
-		{desc("ops_per_second", "Commands per second, as reported by Redis."), seen(func(i *instance.Info) int64 { return i.OpsPerSecond })},
-		{desc("replica_lag_bytes", "Bytes of the master's writes that the replica lacks."), func(m *instance.Member) (float64, bool) {
+		{desc("used_memory_bytes", "Memory that Redis uses."), seen(func(i *memory.Info) int64 { return i.UsedMemory })},
+		{desc("connected_clients", "Connections of clients."), seen(func(i *memory.Info) int64 { return i.Clients })},
+		{desc("keys", "Keys in database 0."), seen(func(i *memory.Info) int64 { return i.Keys })},
+		{desc("ops_per_second", "Commands per second, as reported by Redis."), seen(func(i *memory.Info) int64 { return i.OpsPerSecond })},
+		{desc("replica_lag_bytes", "Bytes of the master's writes that the replica lacks."), func(m *memory.Member) (float64, bool) {
 			lag, known := replicaLag(m, members)
 			return float64(lag), known
 		}},
@@ -140,7 +140,7 @@ func gauges(members []instance.Member) []gauge {
 }
 
 // replicaLag returns how far a replica is behind. known is false unless it and its master answer.
-func replicaLag(replica *instance.Member, members []instance.Member) (bytes int64, known bool) {
+func replicaLag(replica *memory.Member, members []memory.Member) (bytes int64, known bool) {
 	if !replica.Answers() || replica.Info.Role != wire.RoleReplica {
 		return 0, false
 	}

@@ -7,11 +7,11 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/framedb/framedb/actors/instance"
-	"github.com/framedb/framedb/actors/internal/job"
-	"github.com/framedb/framedb/actors/storage"
+	"github.com/framedb/framedb/actors/memory"
+	"github.com/framedb/framedb/actors/persistent"
+	"github.com/framedb/framedb/actors/task"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/crashlog"
+	"github.com/framedb/framedb/internal/lib/crashlog"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -29,7 +29,7 @@ type node struct {
 	ctx        context.Context
 	a          *Actors
 	supervisor *supervisor
-	loops      []*job.Loop
+	loops      []*task.Loop
 	children   map[state.Item]*child
 }
 
@@ -41,7 +41,7 @@ type child struct {
 	onStop func() // called after the actor was told to stop
 }
 
-func newNode(ctx context.Context, a *Actors, s *supervisor, loops []*job.Loop) *node {
+func newNode(ctx context.Context, a *Actors, s *supervisor, loops []*task.Loop) *node {
 	return &node{ctx: ctx, a: a, supervisor: s, loops: loops, children: map[state.Item]*child{}}
 }
 
@@ -72,7 +72,7 @@ func (n *node) Receive(c actor.Context) {
 func (n *node) startIngest(c actor.Context) {
 	if ingest := n.a.cfg.Ingest; ingest != nil {
 		producer := func() actor.Actor { return ingest(n.ctx, &n.a.jobs) }
-		c.SpawnPrefix(actor.PropsFromProducer(producer, actor.WithSupervisor(n.supervisor)), job.Name(crashlog.Ingest, state.Item{}))
+		c.SpawnPrefix(actor.PropsFromProducer(producer, actor.WithSupervisor(n.supervisor)), task.Name(crashlog.Ingest, state.Item{}))
 	}
 }
 
@@ -134,7 +134,7 @@ func (n *node) cluster(kid *child, observer observer) actor.Producer {
 		record.Outbox.Close()
 	}
 	kid.wake, kid.onStop = record.Poke, func() { n.a.records.drop(kid.Cluster, record) }
-	cfg := instance.Config{
+	cfg := memory.Config{
 		Context: n.ctx, Jobs: &n.a.jobs,
 		Cluster: kid.Cluster, Namespace: n.a.cfg.Namespace,
 		Node: n.a.cfg.Node, Epoch: kid.epoch, Begin: n.mayStart(&kid.item), Lease: n.a.lease,
@@ -143,13 +143,13 @@ func (n *node) cluster(kid *child, observer observer) actor.Producer {
 		Tags:         n.a.tags, Record: record, Observer: observer,
 		Logger: n.a.log, Timing: n.a.cfg.Timing, Outages: n.a.cfg.Agent.Outages,
 	}
-	return func() actor.Actor { return instance.New(cfg) }
+	return func() actor.Actor { return memory.New(cfg) }
 }
 
 func (n *node) persistent(kid *child, row *wire.PersistentInstance, observer observer) actor.Producer {
 	record := n.a.records.openStorage(kid.Storage)
 	kid.wake, kid.onStop = record.Poke, func() { n.a.records.dropStorage(kid.Storage, record) }
-	cfg := storage.Config{
+	cfg := persistent.Config{
 		Context: n.ctx, Jobs: &n.a.jobs,
 		ID: kid.Storage, Node: n.a.cfg.Node, Epoch: kid.epoch, Begin: n.mayStart(&kid.item), Lease: n.a.lease,
 		Password: n.a.cfg.Driver.Password(),
@@ -157,7 +157,7 @@ func (n *node) persistent(kid *child, row *wire.PersistentInstance, observer obs
 		Backups: n.a.cfg.Storage.Backups, Objects: n.a.cfg.Objects, Buckets: n.a.cfg.Agent.Buckets,
 		Record: record, Observer: observer, Logger: n.a.log, Timing: n.a.cfg.Timing,
 	}
-	return func() actor.Actor { return storage.New(cfg) }
+	return func() actor.Actor { return persistent.New(cfg) }
 }
 
 // mayStart returns the time by which the former owner has certainly stopped, even if it

@@ -6,7 +6,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/framedb/framedb/actors/internal/job"
+	"github.com/framedb/framedb/actors/task"
 )
 
 // delivery is the context of one message. Any other use of it panics.
@@ -22,7 +22,7 @@ func TestNodeStartsNoChildWhileItStops(t *testing.T) {
 	cancel()
 
 	n, done := newNode(ctx, nil, nil, nil), make(chan struct{})
-	if job.Catch(func() { n.Receive(delivery{message: reconcile{done: done}}) }) != nil {
+	if task.Catch(func() { n.Receive(delivery{message: reconcile{done: done}}) }) != nil {
 		t.Fatal("got a reconciliation, want none")
 	}
 

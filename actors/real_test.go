@@ -15,13 +15,13 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/replication/sentinel"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/memory/sentinel"
+	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
 func TestKilledMasterIsReplacedImmediately(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	m := newMachine(t)
 	fx := newFixture(t, m)
@@ -81,7 +81,7 @@ func TestKilledMasterIsReplacedImmediately(t *testing.T) {
 // The master and all Sentinels die while no agent runs. To the new Sentinels, the replica
 // seems to have lost its link long before the master died.
 func TestKilledMasterIsReplacedLongAfterItsSentinelsDied(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	fx := newFixture(t, newMachine(t)).start()
 	fx.create("alpha", spec(2))
@@ -146,7 +146,7 @@ func (fx *fixture) runID(i wire.Instance) string {
 }
 
 func TestScalingKeepsTheData(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	m := newMachine(t)
 	fx := newFixture(t, m).start()
@@ -397,7 +397,7 @@ func TestRedisGaugesReportServerState(t *testing.T) {
 
 // Every member restarts, the master after a handover, while a client keeps writing.
 func TestDeletedSocketsAreRecreated(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	m := newMachine(t)
 	fx := newFixture(t, m).start()

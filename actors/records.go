@@ -3,10 +3,10 @@ package actors
 import (
 	"sync"
 
-	"github.com/framedb/framedb/actors/instance"
+	"github.com/framedb/framedb/actors/memory"
+	"github.com/framedb/framedb/actors/persistent"
 	"github.com/framedb/framedb/actors/round"
 	"github.com/framedb/framedb/actors/routing"
-	"github.com/framedb/framedb/actors/storage"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -17,8 +17,8 @@ type records struct {
 	password string
 
 	mu     sync.Mutex
-	byName map[wire.ClusterName]*instance.Record // guarded by mu
-	byID   map[wire.FrameDBID]*storage.Record    // guarded by mu
+	byName map[wire.ClusterName]*memory.Record   // guarded by mu
+	byID   map[wire.FrameDBID]*persistent.Record // guarded by mu
 	// locks keeps a lock for every item name that was ever used. Each costs only a few bytes.
 	locks map[state.Item]round.Turn // guarded by mu
 }
@@ -28,37 +28,37 @@ var _ routing.Outboxes = (*records)(nil)
 func newRecords(password string) *records {
 	return &records{
 		password: password,
-		byName:   map[wire.ClusterName]*instance.Record{},
-		byID:     map[wire.FrameDBID]*storage.Record{},
+		byName:   map[wire.ClusterName]*memory.Record{},
+		byID:     map[wire.FrameDBID]*persistent.Record{},
 		locks:    map[state.Item]round.Turn{},
 	}
 }
 
 // open returns the cluster's record, creating it if necessary.
-func (r *records) open(name wire.ClusterName) *instance.Record {
+func (r *records) open(name wire.ClusterName) *memory.Record {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if rec, ok := r.byName[name]; ok {
 		return rec
 	}
-	rec := instance.NewRecord(r.password, r.lockOfLocked(state.Item{Cluster: name}))
+	rec := memory.NewRecord(r.password, r.lockOfLocked(state.Item{Cluster: name}))
 	r.byName[name] = rec
 	return rec
 }
 
 // openStorage returns the record of a persistent instance, creating it if necessary.
-func (r *records) openStorage(id wire.FrameDBID) *storage.Record {
+func (r *records) openStorage(id wire.FrameDBID) *persistent.Record {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	rec, ok := r.byID[id]
 	if !ok {
-		rec = storage.NewRecord(r.lockOfLocked(state.Item{Storage: id}))
+		rec = persistent.NewRecord(r.lockOfLocked(state.Item{Storage: id}))
 		r.byID[id] = rec
 	}
 	return rec
 }
 
-func (r *records) dropStorage(id wire.FrameDBID, rec *storage.Record) {
+func (r *records) dropStorage(id wire.FrameDBID, rec *persistent.Record) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.byID[id] == rec {
@@ -67,7 +67,7 @@ func (r *records) dropStorage(id wire.FrameDBID, rec *storage.Record) {
 }
 
 // getStorage returns the record of a persistent instance that this node owns.
-func (r *records) getStorage(id wire.FrameDBID) (*storage.Record, bool) {
+func (r *records) getStorage(id wire.FrameDBID) (*persistent.Record, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	rec, ok := r.byID[id]
@@ -91,7 +91,7 @@ func (r *records) lockOfLocked(i state.Item) round.Turn {
 }
 
 // drop closes a record.
-func (r *records) drop(name wire.ClusterName, rec *instance.Record) {
+func (r *records) drop(name wire.ClusterName, rec *memory.Record) {
 	r.mu.Lock()
 	if r.byName[name] == rec {
 		delete(r.byName, name)
@@ -101,7 +101,7 @@ func (r *records) drop(name wire.ClusterName, rec *instance.Record) {
 }
 
 // get returns the record of a cluster that this node works on.
-func (r *records) get(name wire.ClusterName) (*instance.Record, bool) {
+func (r *records) get(name wire.ClusterName) (*memory.Record, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	rec, ok := r.byName[name]
@@ -109,10 +109,10 @@ func (r *records) get(name wire.ClusterName) (*instance.Record, bool) {
 }
 
 // all returns every record by its cluster's name.
-func (r *records) all() map[wire.ClusterName]*instance.Record {
+func (r *records) all() map[wire.ClusterName]*memory.Record {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	all := make(map[wire.ClusterName]*instance.Record, len(r.byName))
+	all := make(map[wire.ClusterName]*memory.Record, len(r.byName))
 	for name, rec := range r.byName {
 		all[name] = rec
 	}
@@ -152,8 +152,8 @@ func (r *records) AllOutboxes() []*routing.Outbox {
 }
 
 // DataLosses returns the latest data loss of each cluster of this node that had one.
-func (a *Actors) DataLosses() map[wire.ClusterName]instance.DataLoss {
-	all := map[wire.ClusterName]instance.DataLoss{}
+func (a *Actors) DataLosses() map[wire.ClusterName]memory.DataLoss {
+	all := map[wire.ClusterName]memory.DataLoss{}
 	for name, record := range a.records.all() {
 		if loss, ok := record.DataLoss(); ok {
 			all[name] = loss

@@ -7,11 +7,11 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 func TestHandoverCopiesNoData(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	const period = "repl-ping-replica-period"
 	fx := newFixture(t, newMachine(t)).start()
@@ -46,7 +46,7 @@ func TestHandoverCopiesNoData(t *testing.T) {
 }
 
 func TestHandoverCopiesNoDataWhileASentinelStalls(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	fx := newFixture(t, newMachine(t)).start()
 	patient := spec(3)

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/framedb/framedb/actors/internal/job"
+	"github.com/framedb/framedb/actors/task"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/resp"
+	"github.com/framedb/framedb/internal/memory/resp"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -48,7 +48,7 @@ func (a *Actors) serving(ctx context.Context, view *state.View, clusters []item)
 	defer cancel()
 
 	answers := make([]atomic.Bool, len(clusters))
-	var probes job.Group
+	var probes task.Group
 	for n, i := range clusters {
 		for _, member := range view.InstancesOf(i.Cluster) {
 			probes.Go(func() {

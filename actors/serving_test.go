@@ -9,7 +9,7 @@ import (
 
 	"github.com/framedb/framedb/actors"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -35,7 +35,7 @@ func (fx *fixture) awaitMissingAgent(name wire.ClusterName) {
 }
 
 func TestClusterWhoseRedisAnswersWaitsForItsAgent(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	s, r := newStore(), newFakeGossip()
 	b1 := r.join(t, s, node, newMachine(t))

@@ -11,13 +11,13 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/actors"
-	"github.com/framedb/framedb/actors/instance"
+	"github.com/framedb/framedb/actors/memory"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/external"
-	"github.com/framedb/framedb/internal/storage/sqlstore"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/persistent/sqlstore"
+	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -259,7 +259,7 @@ func (b *backups) runCount() int {
 func TestBackupsRunOnSchedule(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, newFaultyDriver())
-		fx.timing = instance.DefaultTiming()
+		fx.timing = memory.DefaultTiming()
 		fake := &backups{}
 		fx.storage.Backups = fake
 		fx.start()
@@ -313,12 +313,12 @@ func (s *sweeps) SweepQuickly(ctx context.Context, id wire.FrameDBID) (objects.S
 
 // TestStorageIsSweptByOwner has every FrameDB swept by its owner alone, every ten minutes.
 func TestStorageIsSweptByOwner(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		b1, b2, _, _ := twoAgents(t)
 		s1, s2 := &sweeps{of: map[wire.FrameDBID]int{}}, &sweeps{of: map[wire.FrameDBID]int{}}
 		b1.objects, b2.objects = s1, s2
-		b1.timing, b2.timing = instance.DefaultTiming(), instance.DefaultTiming()
+		b1.timing, b2.timing = memory.DefaultTiming(), memory.DefaultTiming()
 		b1.store.must(t,
 			state.CreateStorage{ID: "corpus", Spec: onDisk()}, state.AssignOwner{Item: state.Item{Storage: "corpus"}, Owner: node},
 			state.CreateClusters{Names: []wire.ClusterName{"alpha"}, Spec: spec(1)}, state.AssignOwner{Item: state.Item{Cluster: "alpha"}, Owner: node})

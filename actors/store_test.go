@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/storetest"
+	"github.com/framedb/framedb/internal/test/testkit/storetest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

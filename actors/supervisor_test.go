@@ -7,8 +7,8 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/framedb/framedb/actors/internal/job"
-	"github.com/framedb/framedb/internal/crashlog"
+	"github.com/framedb/framedb/actors/task"
+	"github.com/framedb/framedb/internal/lib/crashlog"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -38,13 +38,13 @@ func TestActorNamesIdentifyPartAndItem(t *testing.T) {
 	t.Parallel()
 	for id, want := range map[string]string{
 		"$1": "",
-		"$1/ingest@$2/" + job.Name(crashlog.Ingest, state.Item{Storage: "a.b"}) + "$3": `persistent instance "a.b" ingest`,
-		"$1/" + actorName(state.Item{Cluster: "alpha"}, 7):                             `cluster "alpha" instance`,
-		"$1/" + actorName(state.Item{Cluster: "a-b"}, 7) + "/keeper@$12":               `cluster "a-b" keeper`,
-		"$1/" + actorName(state.Item{Storage: "alpha"}, 7):                             `persistent instance "alpha" storage`,
-		"$1/" + actorName(state.Item{Storage: "disk"}, 17) + "/sweeper@$1":             `persistent instance "disk" sweeper`,
+		"$1/ingest@$2/" + task.Name(crashlog.Ingest, state.Item{Storage: "a.b"}) + "$3": `persistent instance "a.b" ingest`,
+		"$1/" + actorName(state.Item{Cluster: "alpha"}, 7):                              `cluster "alpha" instance`,
+		"$1/" + actorName(state.Item{Cluster: "a-b"}, 7) + "/keeper@$12":                `cluster "a-b" keeper`,
+		"$1/" + actorName(state.Item{Storage: "alpha"}, 7):                              `persistent instance "alpha" storage`,
+		"$1/" + actorName(state.Item{Storage: "disk"}, 17) + "/sweeper@$1":              `persistent instance "disk" sweeper`,
 	} {
-		part, item := job.Identify(actor.NewPID("here", id))
+		part, item := task.Identify(actor.NewPID("here", id))
 		ok := item != state.Item{}
 		if got := item.String() + " " + string(part); ok != (want != "") || ok && got != want {
 			t.Errorf("%s is of %q (%v), want %q", id, got, ok, want)

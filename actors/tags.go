@@ -7,10 +7,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/framedb/framedb/actors/instance"
+	"github.com/framedb/framedb/actors/memory"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
-	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/lib/retry"
 )
 
 // tags records which cluster serves each tag of this node. Only that cluster may redirect
@@ -26,7 +26,7 @@ type tags struct {
 	moving map[wire.NodeTag]chan struct{} // guarded by mu
 }
 
-var _ instance.Tags = (*tags)(nil)
+var _ memory.Tags = (*tags)(nil)
 
 func newTags(driver deploy.Driver) *tags {
 	return &tags{
@@ -60,7 +60,7 @@ func (t *tags) assign(chosen map[wire.NodeTag]wire.ClusterName) (begun []wire.Cl
 	return begun, bare
 }
 
-// Serves implements instance.Tags.
+// Serves implements memory.Tags.
 func (t *tags) Serves(tag wire.NodeTag, cluster wire.ClusterName) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -68,7 +68,7 @@ func (t *tags) Serves(tag wire.NodeTag, cluster wire.ClusterName) bool {
 	return known && now == cluster
 }
 
-// Point implements instance.Tags.
+// Point implements memory.Tags.
 func (t *tags) Point(ctx context.Context, tag wire.NodeTag, cluster wire.ClusterName, member wire.FrameDBID) error {
 	return t.moveIf(ctx, tag, member, func() bool { return t.Serves(tag, cluster) })
 }

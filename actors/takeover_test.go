@@ -14,7 +14,7 @@ import (
 
 	"github.com/framedb/framedb/actors"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -280,7 +280,7 @@ func TestReturningOwnerCleansUpFirst(t *testing.T) {
 
 // Two nodes run real Redis servers. The owner's agent stops, and its Redis answers no longer, as in a split.
 func TestClusterIsTakenOverByAnotherNode(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	s, r := newStore(), newFakeGossip()
 	m1, m2 := newMachine(t), newMachineOf(t, secondNode)

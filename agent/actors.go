@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/framedb/framedb/actors"
-	"github.com/framedb/framedb/actors/instance"
-	"github.com/framedb/framedb/agent/internal/config"
+	"github.com/framedb/framedb/actors/memory"
+	"github.com/framedb/framedb/agent/config"
 	"github.com/framedb/framedb/deploy/external"
 	"github.com/framedb/framedb/internal/agentparts"
 )
@@ -23,7 +23,7 @@ func startActors(_ context.Context, a *agent) error {
 		Storage: actors.Storage{
 			Driver: a.storage, External: external.New(), InPod: a.inPod.storageDriver(), Database: database{a.space, &a.repairs}, Backups: a.backups,
 		},
-		Objects: newSweeper(a), Counts: &instance.Counts{Registerer: a.metrics, Counters: a.counters, SumGroupMetrics: a.cfg.SumGroupMetrics}, Ingest: a.ingest.intake.Actor, Record: a.record, Move: a.mover.Run,
+		Objects: newSweeper(a), Counts: &memory.Counts{Registerer: a.metrics, Counters: a.counters, SumGroupMetrics: a.cfg.SumGroupMetrics}, Ingest: a.ingest.intake.Actor, Record: a.record, Move: a.mover.Run,
 		Leader: a.isLeader, Alive: a.alive, Answers: a.responds,
 		MayTakeOver: a.store.MayTakeOver,
 		Logger:      a.log, Registerer: a.metrics, Crashes: a.crashes, Timing: config.ExtraOf(&a.cfg).Timing,

@@ -20,7 +20,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/agent/cli"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // computed stands for a part of a text that is filled in at run time.
@@ -146,7 +146,7 @@ func checkAdvice(root *cobra.Command, words []string, whole bool) error {
 
 // The texts of findings, errors, the page and the Python package are searched for commands.
 func TestAdviceParsesAndReplacesNoSettings(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	root := cli.NewRoot("")
 	AddCommands(root)

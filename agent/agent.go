@@ -1,5 +1,7 @@
 // Package agent composes one FrameDB agent: configuration, and the order in
 // which its parts start and stop.
+//
+// This package and those below it are not an API, and change freely. Programs import package client.
 package agent
 
 import (
@@ -15,36 +17,36 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/framedb/framedb/actors"
-	"github.com/framedb/framedb/actors/framecache"
-	"github.com/framedb/framedb/actors/groups"
-	"github.com/framedb/framedb/actors/recorder"
 	"github.com/framedb/framedb/actors/refcount"
-	"github.com/framedb/framedb/agent/internal/config"
-	"github.com/framedb/framedb/agent/internal/damage"
-	"github.com/framedb/framedb/agent/internal/datadir"
-	"github.com/framedb/framedb/agent/internal/diskspace"
-	"github.com/framedb/framedb/agent/internal/health"
-	"github.com/framedb/framedb/agent/internal/launcher"
-	"github.com/framedb/framedb/agent/internal/sqlitedriver"
+	"github.com/framedb/framedb/agent/config"
+	"github.com/framedb/framedb/agent/datadir"
+	"github.com/framedb/framedb/agent/deletednodes"
+	"github.com/framedb/framedb/agent/health"
+	"github.com/framedb/framedb/agent/health/damage"
+	"github.com/framedb/framedb/agent/health/diskspace"
+	"github.com/framedb/framedb/agent/personal/launcher"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/cluster"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/kubernetes"
 	"github.com/framedb/framedb/deploy/process"
+	"github.com/framedb/framedb/deploy/sqlite"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/crashlog"
-	"github.com/framedb/framedb/internal/fleet/deletednodes"
-	"github.com/framedb/framedb/internal/fleet/placement"
-	"github.com/framedb/framedb/internal/peers/certs"
-	"github.com/framedb/framedb/internal/peers/clocks"
-	"github.com/framedb/framedb/internal/peers/peerauth"
-	"github.com/framedb/framedb/internal/replication/redisdial"
-	"github.com/framedb/framedb/internal/replication/sentinel"
-	"github.com/framedb/framedb/internal/storage/buckets"
-	"github.com/framedb/framedb/internal/storage/copies"
-	"github.com/framedb/framedb/internal/storage/pool"
-	"github.com/framedb/framedb/internal/storage/sqlitedb"
-	"github.com/framedb/framedb/internal/video/demand"
+	"github.com/framedb/framedb/internal/cameras/demand"
+	"github.com/framedb/framedb/internal/cameras/groups"
+	"github.com/framedb/framedb/internal/cameras/recorder"
+	"github.com/framedb/framedb/internal/lib/certs"
+	"github.com/framedb/framedb/internal/lib/clocks"
+	"github.com/framedb/framedb/internal/lib/crashlog"
+	"github.com/framedb/framedb/internal/lib/peerauth"
+	"github.com/framedb/framedb/internal/memory/framecache"
+	"github.com/framedb/framedb/internal/memory/redisdial"
+	"github.com/framedb/framedb/internal/memory/sentinel"
+	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/copies"
+	"github.com/framedb/framedb/internal/persistent/sqlitedb"
+	"github.com/framedb/framedb/internal/routing/placement"
+	"github.com/framedb/framedb/internal/routing/pool"
 	"github.com/framedb/framedb/raftstore"
 )
 
@@ -93,7 +95,7 @@ type agent struct {
 
 	installation  *installation // nil unless the agent is one of a DaemonSet
 	bucketMonitor *buckets.Monitor
-	sqlite        *sqlitedriver.Driver // is storage, or the driver of inPod
+	sqlite        *sqlite.Driver // is storage, or the driver of inPod
 	sqliteFiles   sqlitedb.Files
 
 	space     *health.SpaceMonitor

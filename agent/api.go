@@ -7,8 +7,8 @@ import (
 	"net"
 	"time"
 
-	"github.com/framedb/framedb/agent/internal/config"
-	"github.com/framedb/framedb/agent/internal/launcher"
+	"github.com/framedb/framedb/agent/config"
+	"github.com/framedb/framedb/agent/personal/launcher"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/agentparts"

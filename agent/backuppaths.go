@@ -9,10 +9,10 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/framedb/framedb/agent/internal/config"
-	"github.com/framedb/framedb/agent/internal/datadir"
+	"github.com/framedb/framedb/agent/config"
+	"github.com/framedb/framedb/agent/datadir"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/storage/backup"
+	"github.com/framedb/framedb/internal/transfer/backup"
 )
 
 // backupPaths has the backup targets of a personal agent, which reads no configuration. It takes any

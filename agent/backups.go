@@ -8,15 +8,15 @@ import (
 	"strings"
 	"time"
 
-	"github.com/framedb/framedb/actors/storage"
-	"github.com/framedb/framedb/agent/internal/config"
+	"github.com/framedb/framedb/actors/persistent"
+	"github.com/framedb/framedb/agent/config"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/findings"
-	"github.com/framedb/framedb/internal/peers/clocks"
-	"github.com/framedb/framedb/internal/storage/backup"
-	"github.com/framedb/framedb/internal/text/shell"
+	"github.com/framedb/framedb/internal/lib/clocks"
+	"github.com/framedb/framedb/internal/lib/findings"
+	"github.com/framedb/framedb/internal/lib/shell"
+	"github.com/framedb/framedb/internal/transfer/backup"
 )
 
 // scheduledJob is the job name of scheduled backups. An instance has one plan at a time, and
@@ -41,8 +41,8 @@ type backups struct {
 }
 
 var (
-	_ storage.Backups = (*backups)(nil)
-	_ httpapi.Backups = (*backups)(nil)
+	_ persistent.Backups = (*backups)(nil)
+	_ httpapi.Backups    = (*backups)(nil)
 )
 
 // newBackups opens no connections. It returns the errors of backup.New with the

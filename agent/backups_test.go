@@ -12,11 +12,11 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/peers/clocks"
-	"github.com/framedb/framedb/internal/storage/backup"
-	"github.com/framedb/framedb/internal/storage/redisstore"
-	"github.com/framedb/framedb/internal/testkit/redistest"
-	"github.com/framedb/framedb/internal/testkit/s3test"
+	"github.com/framedb/framedb/internal/lib/clocks"
+	"github.com/framedb/framedb/internal/memory/redisstore"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
+	"github.com/framedb/framedb/internal/test/testkit/s3test"
+	"github.com/framedb/framedb/internal/transfer/backup"
 )
 
 // fixedMaster is a master that never changes.

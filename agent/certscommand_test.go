@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/framedb/framedb/agent/internal/config"
+	"github.com/framedb/framedb/agent/config"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/peers/certs"
+	"github.com/framedb/framedb/internal/lib/certs"
 )
 
 func runCerts(dir string, args ...string) error {

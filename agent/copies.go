@@ -6,15 +6,15 @@ import (
 	"slices"
 	"time"
 
-	"github.com/framedb/framedb/agent/internal/config"
-	"github.com/framedb/framedb/agent/internal/datadir"
-	"github.com/framedb/framedb/agent/internal/health"
+	"github.com/framedb/framedb/agent/config"
+	"github.com/framedb/framedb/agent/datadir"
+	"github.com/framedb/framedb/agent/health"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/redisacl"
 	"github.com/framedb/framedb/internal/agentparts"
-	"github.com/framedb/framedb/internal/retry"
-	"github.com/framedb/framedb/internal/storage/copies"
-	"github.com/framedb/framedb/internal/storage/galera"
+	"github.com/framedb/framedb/internal/lib/retry"
+	"github.com/framedb/framedb/internal/persistent/copies"
+	"github.com/framedb/framedb/internal/persistent/galera"
 )
 
 // copyNodes returns what gossip says about the nodes that could have a member of an instance with three copies.

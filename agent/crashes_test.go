@@ -16,16 +16,15 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/framedb/framedb/actors/instance"
+	"github.com/framedb/framedb/actors/memory"
 	"github.com/framedb/framedb/actors/refcount"
-	"github.com/framedb/framedb/agent/internal/config"
+	"github.com/framedb/framedb/agent/config"
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/crashlog"
-	"github.com/framedb/framedb/internal/testkit/agenttest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/lib/crashlog"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/agenttest"
 )
 
 // panicEnv makes a test's agent log through a panicHandler.
@@ -43,7 +42,7 @@ type panicHandler struct {
 
 // runWithPanics is Run with a panicHandler, and with a sweeper that logs often.
 func runWithPanics(ctx context.Context, cfg Config, log *slog.Logger, onReady func(Config)) error {
-	config.ExtraOf(&cfg).Timing = instance.DefaultTiming()
+	config.ExtraOf(&cfg).Timing = memory.DefaultTiming()
 	config.ExtraOf(&cfg).Timing.Sweep = time.Second
 	return Run(ctx, cfg, slog.New(panicHandler{log.Handler(), filepath.Join(cfg.DataDir, panicFile)}), onReady)
 }
@@ -74,14 +73,14 @@ type feed struct {
 func newFeed(t *testing.T, db *client.FrameDB, source wire.SourceID, cluster wire.ClusterName, tag wire.NodeTag) *feed {
 	t.Helper()
 	f := &feed{t: t, source: source, ingestAt: db.Client()}
-	_, err := db.Client().CreateCluster(t.Context(), wire.CreateCluster{Name: cluster, ClusterSpec: wire.ClusterSpec{NodeTag: tag, Replicas: 1, Quorum: 1}}, polltest.Timeout)
+	_, err := db.Client().CreateCluster(t.Context(), wire.CreateCluster{Name: cluster, ClusterSpec: wire.ClusterSpec{NodeTag: tag, Replicas: 1, Quorum: 1}}, testkit.PollTimeout)
 	if err == nil {
 		_, err = db.Client().CreateMapping(t.Context(), source, wire.CreateMapping{NodeTag: tag, Cluster: cluster, Metadata: []byte(`{"groups":true,"ref_count":1}`)})
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	polltest.Until(t, "a consumer connects", func() (err error) {
+	testkit.Until(t, "a consumer connects", func() (err error) {
 		f.consumer, err = db.Consume(t.Context(), client.Consume{Sources: []string{string(source)}, Group: wire.GroupName(source), KeepLast: 10_000})
 		return err
 	})
@@ -107,7 +106,7 @@ func (f *feed) ingest() {
 // receiveAll requires that the frames that were sent arrive, in order.
 func (f *feed) receiveAll() {
 	f.t.Helper()
-	ctx, cancel := context.WithTimeout(f.t.Context(), polltest.Timeout)
+	ctx, cancel := context.WithTimeout(f.t.Context(), testkit.PollTimeout)
 	defer cancel()
 	for f.received < f.sent {
 		batch, err := f.consumer.Take(ctx, 100)
@@ -130,7 +129,7 @@ func (f *feed) receiveAll() {
 
 // Each part of cluster c1 panics once while frames are ingested into c1 and c2.
 func TestPanicsAreContained(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	p := agenttest.New(t, agenttest.DebugLog, panicEnv+"=1")
 	p.Binary = os.Args[0] // only this binary has runWithPanics
@@ -141,7 +140,7 @@ func TestPanicsAreContained(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rdb := redis.NewClient(&redis.Options{Addr: net.JoinHostPort(members[0].Host, strconv.Itoa(members[0].Port)), Password: p.Password(), ReadTimeout: polltest.Timeout})
+	rdb := redis.NewClient(&redis.Options{Addr: net.JoinHostPort(members[0].Host, strconv.Itoa(members[0].Port)), Password: p.Password(), ReadTimeout: testkit.PollTimeout})
 	defer rdb.Close()
 	both := func(step func(*feed)) { step(hit); step(spared) }
 	both((*feed).ingest)
@@ -168,7 +167,7 @@ func TestPanicsAreContained(t *testing.T) {
 	refuseRenewal := func() { // a broken connection would show only if it met one of the consumer's calls
 		requireReplicas("1")
 		defer requireReplicas("0")
-		polltest.Until(t, "the consumer is renewed", polltest.Holds(func() bool {
+		testkit.Until(t, "the consumer is renewed", testkit.Holds(func() bool {
 			_, err := os.Stat(filepath.Join(p.Dir, panicFile))
 			return errors.Is(err, os.ErrNotExist)
 		}))
@@ -200,7 +199,7 @@ func TestPanicsAreContained(t *testing.T) {
 		if err := os.WriteFile(file, []byte(c.function), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		polltest.Until(t, "a panic in "+c.function, polltest.Holds(func() bool {
+		testkit.Until(t, "a panic in "+c.function, testkit.Holds(func() bool {
 			c.trigger()
 			both((*feed).ingest)
 			if c.part == crashlog.Consumer {
@@ -211,7 +210,7 @@ func TestPanicsAreContained(t *testing.T) {
 		}))
 		both((*feed).ingest)
 		both((*feed).receiveAll)
-		polltest.Until(t, "the crash is reported", func() error {
+		testkit.Until(t, "the crash is reported", func() error {
 			out, _ := p.RunStatus()
 			return errors.Join(agenttest.ContainsAll(out, c.status, agenttest.Injected+c.function), agenttest.ContainsAll(p.Metrics(), fmt.Sprintf("framedb_panics_total{part=%q} 1\n", c.part)))
 		})
@@ -232,12 +231,12 @@ func TestPanicsAreContained(t *testing.T) {
 		t.Fatal(err)
 	}
 	hit.receiveAll()
-	polltest.Until(t, "the decrement is applied", polltest.Holds(func() bool { return rdb.Get(t.Context(), other.Count()).Val() == "1" }))
+	testkit.Until(t, "the decrement is applied", testkit.Holds(func() bool { return rdb.Get(t.Context(), other.Count()).Val() == "1" }))
 	p.MustStop()
 }
 
 func TestIngestedFramesArriveWhileOwnerIsDown(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	s := agenttest.NewDeployment(t, 3)
 	for i, p := range s.Agents {

@@ -6,15 +6,15 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/framedb/framedb/agent/internal/config"
-	"github.com/framedb/framedb/agent/internal/health"
+	"github.com/framedb/framedb/agent/config"
+	"github.com/framedb/framedb/agent/health"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/redisacl"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/findings"
-	"github.com/framedb/framedb/internal/peers/certs"
-	"github.com/framedb/framedb/internal/replication/redisdial"
+	"github.com/framedb/framedb/internal/lib/certs"
+	"github.com/framedb/framedb/internal/lib/findings"
+	"github.com/framedb/framedb/internal/memory/redisdial"
 )
 
 func openCerts(_ context.Context, a *agent) error {

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 
-	"github.com/framedb/framedb/agent/internal/datadir"
-	"github.com/framedb/framedb/agent/internal/launcher"
+	"github.com/framedb/framedb/agent/datadir"
+	"github.com/framedb/framedb/agent/personal/launcher"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/cluster"
-	"github.com/framedb/framedb/internal/feature"
+	"github.com/framedb/framedb/internal/lib/feature"
 	"github.com/framedb/framedb/raftstore"
 	"github.com/framedb/framedb/raftstore/peer"
 )

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/framedb/framedb/internal/disk/freespace"
-	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/lib/freespace"
+	"github.com/framedb/framedb/internal/lib/retry"
 )
 
 const (

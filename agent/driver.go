@@ -5,13 +5,13 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/framedb/framedb/agent/internal/config"
-	"github.com/framedb/framedb/agent/internal/datadir"
-	"github.com/framedb/framedb/agent/internal/sqlitedriver"
+	"github.com/framedb/framedb/agent/config"
+	"github.com/framedb/framedb/agent/datadir"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/deploy/newest"
 	"github.com/framedb/framedb/deploy/process"
-	"github.com/framedb/framedb/internal/replication/newest"
-	"github.com/framedb/framedb/internal/replication/sentinel"
+	"github.com/framedb/framedb/deploy/sqlite"
+	"github.com/framedb/framedb/internal/memory/sentinel"
 )
 
 func openDriver(ctx context.Context, a *agent) error {
@@ -91,7 +91,7 @@ func (a *agent) addSQLite(servers *process.Driver) error {
 		return err
 	}
 
-	a.sqlite = sqlitedriver.New(servers, sqlitedriver.Config{
+	a.sqlite = sqlite.New(servers, sqlite.Config{
 		Node: a.node, Dir: dir, Files: &a.sqliteFiles, Password: a.password, Logger: a.log,
 		IsPreferred: func() bool { return config.PrefersSQLite(&a.cfg, servers.HasMariaDB()) },
 		IsFallback:  config.PrefersSQLite(&a.cfg, false),

@@ -7,9 +7,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/framedb/framedb/agent/internal/commands"
-	"github.com/framedb/framedb/agent/internal/config"
-	"github.com/framedb/framedb/internal/feature"
+	"github.com/framedb/framedb/agent/cli/local"
+	"github.com/framedb/framedb/agent/config"
+	"github.com/framedb/framedb/internal/lib/feature"
 )
 
 // Config is the agent's configuration. docs/configuration.md describes its keys.
@@ -25,22 +25,22 @@ func Load(flags *pflag.FlagSet, environ []string) (Config, error) { return confi
 func NewLogger(c Config, w *os.File) *slog.Logger { return config.NewLogger(c, w) }
 
 // Command is `framedb agent`.
-func Command() *cobra.Command { return commands.Agent(Run, version) }
+func Command() *cobra.Command { return local.Agent(Run, version) }
 
 // CertsCommand is `framedb certs`.
-func CertsCommand() *cobra.Command { return commands.Certs() }
+func CertsCommand() *cobra.Command { return local.Certs() }
 
 // DeployCommand is `framedb deploy`.
-func DeployCommand() *cobra.Command { return commands.Deploy() }
+func DeployCommand() *cobra.Command { return local.Deploy() }
 
 // DoctorCommand is `framedb doctor`.
-func DoctorCommand() *cobra.Command { return commands.Doctor() }
+func DoctorCommand() *cobra.Command { return local.Doctor() }
 
 // ForwardCommand is `framedb forward`.
-func ForwardCommand() *cobra.Command { return commands.Forward() }
+func ForwardCommand() *cobra.Command { return local.Forward() }
 
 // RecoverCommand is `framedb raft recover`.
-func RecoverCommand() *cobra.Command { return commands.Recover() }
+func RecoverCommand() *cobra.Command { return local.Recover() }
 
 // AddCommands adds this package's commands to the tree of cli.NewRoot, and the data format and the commit to its version.
 func AddCommands(root *cobra.Command) {
@@ -48,7 +48,7 @@ func AddCommands(root *cobra.Command) {
 		describeBuild(root, build{Version: root.Version, Commit: commit, DataFormat: feature.Format})
 	}
 	root.AddCommand(Command(), ForwardCommand(), DoctorCommand(), CertsCommand(), DeployCommand())
-	commands.AddTransfer(root)
+	local.AddTransfer(root)
 	if raft, _, err := root.Find([]string{"raft"}); err == nil {
 		raft.AddCommand(RecoverCommand())
 	}

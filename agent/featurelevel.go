@@ -3,8 +3,8 @@ package agent
 import (
 	"context"
 
-	"github.com/framedb/framedb/agent/internal/datadir"
-	"github.com/framedb/framedb/internal/feature"
+	"github.com/framedb/framedb/agent/datadir"
+	"github.com/framedb/framedb/internal/lib/feature"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

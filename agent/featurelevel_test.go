@@ -6,12 +6,12 @@ import (
 	"log/slog"
 	"testing"
 
-	"github.com/framedb/framedb/agent/internal/datadir"
+	"github.com/framedb/framedb/agent/datadir"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/cluster"
-	"github.com/framedb/framedb/internal/feature"
-	"github.com/framedb/framedb/internal/testkit/agenttest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/lib/feature"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/agenttest"
 	"github.com/framedb/framedb/raftstore"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -32,7 +32,7 @@ func newLeader(t *testing.T) *agent {
 	store, err := raftstore.Open(raftstore.Config{Node: "n1", Dir: t.TempDir(), Label: "framedb", Bind: "127.0.0.1:0", Expect: 1})
 	agenttest.Must(t, err)
 	t.Cleanup(func() { store.Close() })
-	polltest.Until(t, "the agent leads", func() error { return store.CatchUp(t.Context()) })
+	testkit.Until(t, "the agent leads", func() error { return store.CatchUp(t.Context()) })
 
 	return &agent{node: "n1", log: slog.New(slog.DiscardHandler), store: store, gossip: gossipAs(t, "n1", feature.Latest, "127.0.0.1:0")}
 }

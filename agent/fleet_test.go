@@ -16,9 +16,8 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/cluster"
-	"github.com/framedb/framedb/internal/testkit/memnet"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/memnet"
 	"github.com/framedb/framedb/raftstore"
 	"github.com/framedb/framedb/raftstore/peer"
 	"github.com/framedb/framedb/raftstore/state"
@@ -179,17 +178,17 @@ func (c countedConn) Write(b []byte) (int, error) {
 // The last agent to join becomes ready, and an acknowledged change reaches all agents.
 // It runs alone: under the race detector, the agents' heartbeats need most of a core.
 func TestManyAgentsConverge(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	f := startFleet(t, 20)
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
-	polltest.Eventually(t, func() error { return f.converged(ctx) })
+	testkit.Eventually(t, func() error { return f.converged(ctx) })
 	last := f.agents[len(f.agents)-1].store
 	if _, err := last.Propose(ctx, "", state.RegisterNode{Node: wire.Node{Name: "x"}}); err != nil {
 		t.Fatal(err)
 	}
 	for _, a := range f.agents {
-		polltest.Eventually(t, func() error { return a.store.CatchUp(ctx) })
+		testkit.Eventually(t, func() error { return a.store.CatchUp(ctx) })
 		if _, known := a.store.View().Node("x"); !known {
 			t.Errorf("%s lacks what was acknowledged", a.name)
 		}
@@ -200,7 +199,7 @@ func TestManyAgentsConverge(t *testing.T) {
 // are cut off long enough to be declared dead. In the end all agents form one deployment
 // and have every acknowledged change.
 func TestAgentsConvergeOnABadNetwork(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	const size = 7
 	f := &fleet{gossip: memnet.New(), raft: memnet.New()}
@@ -224,11 +223,11 @@ func TestAgentsConvergeOnABadNetwork(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
-	polltest.Eventually(t, func() error { return f.converged(ctx) })
+	testkit.Eventually(t, func() error { return f.converged(ctx) })
 
 	f.gossip.Partition(names[:2], names[2:])
 	f.raft.Partition(names[:2], names[2:])
-	polltest.Eventually(t, func() error {
+	testkit.Eventually(t, func() error {
 		for _, m := range f.agents[size-1].gossip.Members() {
 			if m.Alive == (m.Name == "node-0" || m.Name == "node-1") {
 				return fmt.Errorf("%s is taken for alive: %v", m.Name, m.Alive)
@@ -236,7 +235,7 @@ func TestAgentsConvergeOnABadNetwork(t *testing.T) {
 		}
 		return nil
 	})
-	polltest.Eventually(t, func() error { // until they have another leader
+	testkit.Eventually(t, func() error { // until they have another leader
 		_, err := f.agents[size-1].store.Propose(ctx, "", state.RegisterNode{Node: wire.Node{Name: "x"}})
 		return err
 	})
@@ -246,10 +245,10 @@ func TestAgentsConvergeOnABadNetwork(t *testing.T) {
 	f.gossip.Heal()
 	f.raft.Heal()
 	injectFaults()
-	polltest.Eventually(t, func() error { return f.converged(ctx) })
+	testkit.Eventually(t, func() error { return f.converged(ctx) })
 	for _, a := range f.agents {
 		// Raft recovers without gossip, so gossip needs its own check.
-		polltest.Eventually(t, func() error {
+		testkit.Eventually(t, func() error {
 			for _, m := range a.gossip.Members() {
 				if !m.Alive {
 					return fmt.Errorf("%s still considers %s dead", a.name, m.Name)
@@ -257,7 +256,7 @@ func TestAgentsConvergeOnABadNetwork(t *testing.T) {
 			}
 			return nil
 		})
-		polltest.Eventually(t, func() error { return a.store.CatchUp(ctx) })
+		testkit.Eventually(t, func() error { return a.store.CatchUp(ctx) })
 		if _, known := a.store.View().Node("x"); !known {
 			t.Errorf("%s lacks what was acknowledged", a.name)
 		}

@@ -6,12 +6,12 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/framedb/framedb/agent/internal/config"
-	"github.com/framedb/framedb/agent/internal/datadir"
+	"github.com/framedb/framedb/agent/config"
+	"github.com/framedb/framedb/agent/datadir"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/kubernetes"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/fleet/placement"
+	"github.com/framedb/framedb/internal/routing/placement"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

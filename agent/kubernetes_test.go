@@ -13,18 +13,18 @@ import (
 
 	"github.com/goccy/go-yaml"
 
-	"github.com/framedb/framedb/agent/internal/config"
-	"github.com/framedb/framedb/agent/internal/datadir"
+	"github.com/framedb/framedb/agent/config"
+	"github.com/framedb/framedb/agent/datadir"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/kustomize"
-	"github.com/framedb/framedb/internal/testkit/agenttest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/agenttest"
 )
 
 // Each overlay sets only environment variables that the agent knows, and they form a valid
 // configuration.
 func TestManifestsConfigureAgent(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	secret := filepath.Join(t.TempDir(), "keys")
 	if err := os.WriteFile(secret, nil, 0o600); err != nil {

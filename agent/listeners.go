@@ -8,12 +8,12 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/framedb/framedb/agent/internal/config"
+	"github.com/framedb/framedb/agent/config"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/disk/socketfile"
-	"github.com/framedb/framedb/internal/frames/sharedmem"
-	"github.com/framedb/framedb/internal/peers/certs"
+	"github.com/framedb/framedb/internal/lib/certs"
+	"github.com/framedb/framedb/internal/lib/socketfile"
+	"github.com/framedb/framedb/internal/memory/sharedmem"
 )
 
 // plainHTTP is the response to a plaintext request on a TLS listener.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/cluster"
-	"github.com/framedb/framedb/internal/peers/peerauth"
+	"github.com/framedb/framedb/internal/lib/peerauth"
 )
 
 const (

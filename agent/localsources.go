@@ -5,11 +5,11 @@ import (
 	"errors"
 	"time"
 
-	"github.com/framedb/framedb/actors/framecache"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/clusterpool"
-	"github.com/framedb/framedb/internal/frames/metadata"
+	"github.com/framedb/framedb/internal/memory/clusterpool"
+	"github.com/framedb/framedb/internal/memory/framecache"
+	"github.com/framedb/framedb/internal/memory/metadata"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -66,7 +66,7 @@ func openFrameCache(_ context.Context, a *agent) error {
 	masters := framecache.NewClusters(a.store.View, a.sentinels, a.password, a.log)
 	pool := clusterpool.New(frames.Config{Password: a.password, Sentinels: a.sentinels, Logger: a.log}, nil)
 	store, err := framecache.New(framecache.Config{
-		Limit: limit, Masters: masters, Password: a.password, TLS: a.redisTLS, Logger: a.log, Registerer: a.metrics, Crashes: a.crashes,
+		Limit: limit, Masters: masters, Password: a.password, Dialer: a.redisTLS.Dialer, Logger: a.log, Registerer: a.metrics, Crashes: a.crashes,
 		Local: localSources{a, pool},
 	})
 	if err != nil {

@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/framedb/framedb/agent/internal/commands"
-	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/agent/cli/local"
+	"github.com/framedb/framedb/internal/test/testkit/agenttest"
 )
 
 func TestMain(m *testing.M) {
@@ -15,7 +15,7 @@ func TestMain(m *testing.M) {
 		if os.Getenv(panicEnv) == "" {
 			AddCommands(root)
 		} else {
-			root.AddCommand(commands.Agent(runWithPanics, Version()))
+			root.AddCommand(local.Agent(runWithPanics, Version()))
 		}
 	})
 	os.Exit(m.Run())

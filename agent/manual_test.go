@@ -68,7 +68,7 @@ func TestHelpBeginsWithTheStoreAndEndsWithLowerLevels(t *testing.T) {
 
 	got := strings.Join(slices.Concat(names[:7], []string{"..."}, names[len(names)-3:]), " ")
 	if want := "bucket cluster ingestion instance object source storage ... frame lease resolve"; got != want {
-		t.Errorf("got %s, want %s; each command needs a heading in cli/internal/command/root.go", got, want)
+		t.Errorf("got %s, want %s; each command needs a heading in cli/command/root.go", got, want)
 	}
 }
 

@@ -5,12 +5,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/framedb/framedb/agent/internal/health"
+	"github.com/framedb/framedb/agent/health"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
-	"github.com/framedb/framedb/internal/testkit/agenttest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/agenttest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -128,7 +127,7 @@ func TestMaxMemoryFollowsALimitWhileTheAgentRuns(t *testing.T) {
 	defer func() { <-done }()
 	defer cancel()
 
-	polltest.Until(t, "the limit follows this machine", polltest.Holds(func() bool { return ownedCluster(a).MaxMemory == a.nodeMemory()/8 }))
+	testkit.Until(t, "the limit follows this machine", testkit.Holds(func() bool { return ownedCluster(a).MaxMemory == a.nodeMemory()/8 }))
 }
 
 func TestMaxMemoryStaysWhereItMustNotFollow(t *testing.T) {
@@ -161,7 +160,7 @@ func TestMaxMemoryStaysWhereItMustNotFollow(t *testing.T) {
 }
 
 func TestMaxMemoryAboveTheNodesIsInTheStatus(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a := agenttest.Start(t)
 	a.Framedb("cluster create c --node-tag node-1 --replicas 1 --max-memory 100000GiB", 0)

@@ -8,17 +8,17 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/framedb/framedb/agent/internal/config"
+	"github.com/framedb/framedb/agent/config"
 )
 
-// memory holds the memory limits of this process in bytes. math.MaxInt64 means no limit.
-type memory struct {
+// memoryBounds holds the memory limits of this process in bytes. math.MaxInt64 means no limit.
+type memoryBounds struct {
 	process int64 // of the cgroup
 	heap    int64 // GOMEMLIMIT
 }
 
 // heapOrHalf returns the limit of the heap, or half of the process limit without GOMEMLIMIT.
-func (m memory) heapOrHalf() int64 {
+func (m memoryBounds) heapOrHalf() int64 {
 	if m.heap == math.MaxInt64 {
 		return m.process / 2
 	}
@@ -28,7 +28,7 @@ func (m memory) heapOrHalf() int64 {
 // sharedMemoryLimit caps wanted at half of the memory that the process may use outside its
 // heap. It returns 0 if that is too little. Without GOMEMLIMIT it assumes that the heap
 // takes half of the process limit.
-func sharedMemoryLimit(wanted int64, m memory) int64 {
+func sharedMemoryLimit(wanted int64, m memoryBounds) int64 {
 	if m.process < math.MaxInt64 {
 		wanted = min(wanted, (m.process-m.heapOrHalf())/2)
 	}
@@ -38,12 +38,12 @@ func sharedMemoryLimit(wanted int64, m memory) int64 {
 	return wanted
 }
 
-func memoryLimits() memory {
+func memoryLimits() memoryBounds {
 	groups, err := os.ReadFile("/proc/self/cgroup")
 	if err != nil {
 		groups = nil
 	}
-	return memory{process: cgroupLimit(string(groups), os.ReadFile), heap: debug.SetMemoryLimit(-1)}
+	return memoryBounds{process: cgroupLimit(string(groups), os.ReadFile), heap: debug.SetMemoryLimit(-1)}
 }
 
 // cgroupLimit returns the lowest memory limit of a process's cgroups and their ancestors.

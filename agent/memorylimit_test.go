@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/actors/ingest"
-	"github.com/framedb/framedb/agent/internal/config"
+	"github.com/framedb/framedb/agent/config"
 )
 
 const mib = 1 << 20
@@ -19,17 +19,17 @@ func TestSharedMemoryAndHeapFitMemoryLimit(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		wanted int64
-		limits memory
+		limits memoryBounds
 		want   int64
 	}{
-		{"no limit", 1024 * mib, memory{math.MaxInt64, math.MaxInt64}, 1024 * mib},
-		{"the base manifest", 1024 * mib, memory{1024 * mib, 900 * mib}, 0},
-		{"the production manifest", 1024 * mib, memory{2048 * mib, 1800 * mib}, 124 * mib},
-		{"a larger limit", 1024 * mib, memory{4096 * mib, 1800 * mib}, 1024 * mib},
-		{"less is wanted", 100 * mib, memory{4096 * mib, 1800 * mib}, 100 * mib},
-		{"a heap without limit", 1024 * mib, memory{1024 * mib, math.MaxInt64}, 256 * mib},
-		{"a heap that may take more than there is", 1024 * mib, memory{1024 * mib, 2048 * mib}, 0},
-		{"none is wanted", 0, memory{math.MaxInt64, math.MaxInt64}, 0},
+		{"no limit", 1024 * mib, memoryBounds{math.MaxInt64, math.MaxInt64}, 1024 * mib},
+		{"the base manifest", 1024 * mib, memoryBounds{1024 * mib, 900 * mib}, 0},
+		{"the production manifest", 1024 * mib, memoryBounds{2048 * mib, 1800 * mib}, 124 * mib},
+		{"a larger limit", 1024 * mib, memoryBounds{4096 * mib, 1800 * mib}, 1024 * mib},
+		{"less is wanted", 100 * mib, memoryBounds{4096 * mib, 1800 * mib}, 100 * mib},
+		{"a heap without limit", 1024 * mib, memoryBounds{1024 * mib, math.MaxInt64}, 256 * mib},
+		{"a heap that may take more than there is", 1024 * mib, memoryBounds{1024 * mib, 2048 * mib}, 0},
+		{"none is wanted", 0, memoryBounds{math.MaxInt64, math.MaxInt64}, 0},
 	} {
 		if got := sharedMemoryLimit(c.wanted, c.limits); got != c.want {
 			t.Errorf("%s: %d MiB, want %d", c.name, got/mib, c.want/mib)
@@ -77,7 +77,7 @@ func TestManifestsReserveMemoryBeyondHeap(t *testing.T) {
 		}
 		heap, _ := strconv.ParseInt(found[1], 10, 64)
 		process, _ := strconv.ParseInt(found[2], 10, 64)
-		m := memory{process: process << 30, heap: heap * mib}
+		m := memoryBounds{process: process << 30, heap: heap * mib}
 		shared := sharedMemoryLimit(config.DefaultSharedMemory, m)
 		if spare := m.process - m.heap - shared - ingest.DefaultMemoryBytes; shared == 0 || spare < 64*mib {
 			t.Errorf("%s leaves %d MiB of shared memory and %d MiB to spare", file, shared/mib, spare/mib)

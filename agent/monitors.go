@@ -7,13 +7,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/framedb/framedb/agent/internal/config"
-	"github.com/framedb/framedb/agent/internal/datadir"
-	"github.com/framedb/framedb/agent/internal/diskspace"
-	"github.com/framedb/framedb/agent/internal/health"
-	"github.com/framedb/framedb/internal/peers/clocks"
-	"github.com/framedb/framedb/internal/retry"
-	"github.com/framedb/framedb/internal/storage/buckets"
+	"github.com/framedb/framedb/agent/config"
+	"github.com/framedb/framedb/agent/datadir"
+	"github.com/framedb/framedb/agent/health"
+	"github.com/framedb/framedb/agent/health/diskspace"
+	"github.com/framedb/framedb/internal/lib/clocks"
+	"github.com/framedb/framedb/internal/lib/retry"
+	"github.com/framedb/framedb/internal/persistent/buckets"
 )
 
 // monitorBuckets starts the slow check, the upkeep of links, the moves, and the search for findings of buckets.

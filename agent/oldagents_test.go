@@ -15,15 +15,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/framedb/framedb/agent/internal/config"
-	"github.com/framedb/framedb/agent/internal/datadir"
+	"github.com/framedb/framedb/agent/config"
+	"github.com/framedb/framedb/agent/datadir"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
-	"github.com/framedb/framedb/internal/peers/peerauth"
-	"github.com/framedb/framedb/internal/testkit/agenttest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/proctest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/lib/feature"
+	"github.com/framedb/framedb/internal/lib/peerauth"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/agenttest"
+	"github.com/framedb/framedb/internal/test/testkit/proctest"
 	"github.com/framedb/framedb/raftstore"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -53,7 +52,7 @@ func olderAPI(deployment string) http.HandlerFunc {
 }
 
 func TestOldAgentsAreFoundByTheirAPIOrTheirRaftPort(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	secret, err := peerauth.ParseSecret(agenttest.Secret)
 	agenttest.Must(t, err)
@@ -102,7 +101,7 @@ func TestOldAgentsAreFoundByTheirAPIOrTheirRaftPort(t *testing.T) {
 
 	// A busy machine can miss the time limit of a question, and the agent asks again too.
 	want := []string{"old", "old-firewall", "old-frozen", "old-on-loopback", "old-with-tls"}
-	polltest.Eventually(t, func() error {
+	testkit.Eventually(t, func() error {
 		if got := findOldAgents(t.Context(), a, stored); !slices.Equal(got, want) {
 			return fmt.Errorf("got %v, want %v", got, want)
 		}
@@ -119,7 +118,7 @@ func newAgentBeside(t *testing.T, api string) *agent {
 
 	store, err := raftstore.Open(raftstore.Config{Node: "n1", Dir: dir.Join(datadir.RaftDir), Label: "framedb", Bind: "127.0.0.1:0", Expect: 1})
 	agenttest.Must(t, err)
-	polltest.Until(t, "n2 is registered", func() error {
+	testkit.Until(t, "n2 is registered", func() error {
 		_, err := store.Propose(t.Context(), "", state.RegisterNode{Node: wire.Node{Name: "n2", Address: api}})
 		return err
 	})
@@ -163,7 +162,7 @@ func TestWaitForOldAgentsTellsSystemd(t *testing.T) {
 	})
 
 	message := make([]byte, 100)
-	agenttest.Must(t, systemd.SetDeadline(time.Now().Add(polltest.Timeout)))
+	agenttest.Must(t, systemd.SetDeadline(time.Now().Add(testkit.PollTimeout)))
 	if n, _, err := systemd.ReadFrom(message); string(message[:n]) != "READY=1" {
 		t.Errorf("got %q and %v, want READY=1", message[:n], err)
 	}

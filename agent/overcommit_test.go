@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/framedb/framedb/agent/internal/health"
+	"github.com/framedb/framedb/agent/health"
 )
 
 // usingDriver is a driver whose servers use so many bytes.

@@ -6,9 +6,9 @@ import (
 	"errors"
 	"time"
 
-	"github.com/framedb/framedb/agent/internal/config"
+	"github.com/framedb/framedb/agent/config"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/lib/retry"
 	"github.com/framedb/framedb/raftstore"
 )
 

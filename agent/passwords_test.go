@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/framedb/framedb/agent/internal/config"
-	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/agent/config"
+	"github.com/framedb/framedb/internal/test/testkit/agenttest"
 )
 
 func TestInvalidPasswordFilesAreRefused(t *testing.T) {

@@ -8,13 +8,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/framedb/framedb/agent/internal/config"
-	"github.com/framedb/framedb/agent/internal/idledirs"
-	"github.com/framedb/framedb/agent/internal/launcher"
+	"github.com/framedb/framedb/agent/config"
+	"github.com/framedb/framedb/agent/personal/idledirs"
+	"github.com/framedb/framedb/agent/personal/launcher"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/personal"
-	"github.com/framedb/framedb/internal/storage/buckets"
-	"github.com/framedb/framedb/internal/text/shell"
+	"github.com/framedb/framedb/internal/lib/personal"
+	"github.com/framedb/framedb/internal/lib/shell"
+	"github.com/framedb/framedb/internal/persistent/buckets"
 )
 
 // newIdleness returns nil unless this is a personal agent.

@@ -3,14 +3,14 @@ package agent
 import (
 	"context"
 
-	"github.com/framedb/framedb/agent/internal/health"
+	"github.com/framedb/framedb/agent/health"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/disk/freespace"
-	"github.com/framedb/framedb/internal/fleet/placement"
-	"github.com/framedb/framedb/internal/frames/clusterpool"
-	"github.com/framedb/framedb/internal/video"
-	"github.com/framedb/framedb/internal/video/recording"
+	"github.com/framedb/framedb/internal/cameras/recording"
+	"github.com/framedb/framedb/internal/cameras/video"
+	"github.com/framedb/framedb/internal/lib/freespace"
+	"github.com/framedb/framedb/internal/memory/clusterpool"
+	"github.com/framedb/framedb/internal/routing/placement"
 	"github.com/framedb/framedb/raftstore"
 )
 

@@ -47,7 +47,7 @@ func openPodDatabases(a *agent) error {
 }
 
 // databasesThatFit divides what the heap, shared memory and ingestion leave of the pod's limit.
-func databasesThatFit(m memory, sharedMemory, ingestMemory int64) int {
+func databasesThatFit(m memoryBounds, sharedMemory, ingestMemory int64) int {
 	if m.process == math.MaxInt64 {
 		return math.MaxInt
 	}

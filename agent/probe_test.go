@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/test/testkit/agenttest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

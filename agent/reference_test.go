@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/agent/cli"
-	"github.com/framedb/framedb/internal/testkit/goldentest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // TestCommandReferenceMatchesHelp keeps docs/reference/commands.md equal to the help of the commands.
@@ -23,7 +23,7 @@ func TestCommandReferenceMatchesHelp(t *testing.T) {
 		}
 	}
 	describeCommand(&page, root)
-	goldentest.Check(t, "../docs/reference/commands.md", page.String())
+	testkit.CheckGolden(t, "../docs/reference/commands.md", page.String())
 }
 
 func describeCommand(page *strings.Builder, cmd *cobra.Command) {

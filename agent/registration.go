@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/framedb/framedb/agent/internal/config"
-	"github.com/framedb/framedb/agent/internal/health"
+	"github.com/framedb/framedb/agent/config"
+	"github.com/framedb/framedb/agent/health"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/process"
-	"github.com/framedb/framedb/internal/fleet/maxmemory"
-	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/lib/retry"
+	"github.com/framedb/framedb/internal/memory/maxmemory"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

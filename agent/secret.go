@@ -6,12 +6,12 @@ import (
 	"os"
 	"slices"
 
-	"github.com/framedb/framedb/agent/internal/config"
-	"github.com/framedb/framedb/agent/internal/datadir"
+	"github.com/framedb/framedb/agent/config"
+	"github.com/framedb/framedb/agent/datadir"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/kubernetes"
-	"github.com/framedb/framedb/internal/disk/atomicfile"
-	"github.com/framedb/framedb/internal/peers/peerauth"
+	"github.com/framedb/framedb/internal/lib/atomicfile"
+	"github.com/framedb/framedb/internal/lib/peerauth"
 	"github.com/framedb/framedb/raftstore"
 )
 

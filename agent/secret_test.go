@@ -7,9 +7,9 @@ import (
 	"os"
 	"testing"
 
-	"github.com/framedb/framedb/agent/internal/datadir"
+	"github.com/framedb/framedb/agent/datadir"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/test/testkit/agenttest"
 )
 
 func newAgentWithoutSecret(t *testing.T) *agent {

@@ -3,7 +3,7 @@ package agent
 import (
 	"context"
 
-	"github.com/framedb/framedb/agent/internal/config"
+	"github.com/framedb/framedb/agent/config"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/kubernetes"
 	"github.com/framedb/framedb/deploy/process"

@@ -6,29 +6,29 @@ import (
 	"errors"
 	"time"
 
-	"github.com/framedb/framedb/actors/storage"
+	"github.com/framedb/framedb/actors/persistent"
+	"github.com/framedb/framedb/actors/persistent/addresses"
 	"github.com/framedb/framedb/actors/sweep"
-	"github.com/framedb/framedb/agent/internal/addresses"
-	"github.com/framedb/framedb/agent/internal/health"
+	"github.com/framedb/framedb/agent/health"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/fleet/expiry"
 	"github.com/framedb/framedb/internal/jobs"
-	"github.com/framedb/framedb/internal/peers/catchup"
-	"github.com/framedb/framedb/internal/peers/clocks"
-	"github.com/framedb/framedb/internal/storage/buckets"
-	"github.com/framedb/framedb/internal/storage/pool"
-	"github.com/framedb/framedb/internal/storage/sqlstore"
+	"github.com/framedb/framedb/internal/lib/catchup"
+	"github.com/framedb/framedb/internal/lib/clocks"
+	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/expiry"
+	"github.com/framedb/framedb/internal/persistent/sqlstore"
+	"github.com/framedb/framedb/internal/routing/pool"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// database implements storage.Database with sqlstore, which keeps SQL out of the agent.
+// database implements persistent.Database with sqlstore, which keeps SQL out of the agent.
 type database struct {
 	space           *health.SpaceMonitor
 	*health.Repairs // the owners of buckets look for its method
 }
 
-var _ storage.Database = database{}
+var _ persistent.Database = database{}
 
 func (database) Ask(ctx context.Context, at sqlstore.Server) (wire.Engine, string, error) {
 	info, err := at.Ask(ctx)

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/framedb/framedb/internal/testkit/agenttest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/agenttest"
 )
 
 func TestSystemdIsNotifiedBeforeThereIsALeader(t *testing.T) {
@@ -21,7 +21,7 @@ func TestSystemdIsNotifiedBeforeThereIsALeader(t *testing.T) {
 	agenttest.Must(t, first.Start())
 
 	message := make([]byte, 100)
-	agenttest.Must(t, systemd.SetDeadline(time.Now().Add(polltest.Timeout)))
+	agenttest.Must(t, systemd.SetDeadline(time.Now().Add(testkit.PollTimeout)))
 	n, _, err := systemd.ReadFrom(message)
 	if got := string(message[:n]); got != "READY=1" {
 		t.Fatalf("got %q and %v, want READY=1", got, err)

@@ -8,12 +8,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/framedb/framedb/agent/internal/config"
+	"github.com/framedb/framedb/agent/config"
+	"github.com/framedb/framedb/agent/deletednodes"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/kubernetes"
-	"github.com/framedb/framedb/internal/findings"
-	"github.com/framedb/framedb/internal/fleet/deletednodes"
-	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/lib/findings"
+	"github.com/framedb/framedb/internal/lib/retry"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

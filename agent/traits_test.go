@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/framedb/framedb/agent/internal/config"
+	"github.com/framedb/framedb/agent/config"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/kubernetes"
-	"github.com/framedb/framedb/internal/testkit/agenttest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/agenttest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -32,7 +32,7 @@ func TestRegistrationFollowsTheNode(t *testing.T) {
 	}
 	await := func(want traits) {
 		t.Helper()
-		polltest.Eventually(t, func() error {
+		testkit.Eventually(t, func() error {
 			n, registered := a.store.View().Node(a.node)
 			if !registered || traitsOf(n) != want || n.Draining != want.cordoned || n.Deleted {
 				return fmt.Errorf("got %+v, want %+v", n, want)

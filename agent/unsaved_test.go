@@ -5,11 +5,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/framedb/framedb/agent/internal/health"
+	"github.com/framedb/framedb/agent/health"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/storage/backup"
-	"github.com/framedb/framedb/internal/storage/bodies"
-	"github.com/framedb/framedb/internal/testkit/storetest"
+	"github.com/framedb/framedb/internal/persistent/bodies"
+	"github.com/framedb/framedb/internal/test/testkit/storetest"
+	"github.com/framedb/framedb/internal/transfer/backup"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

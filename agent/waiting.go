@@ -10,7 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/cluster"
-	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/lib/retry"
 )
 
 const (

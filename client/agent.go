@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
-	"github.com/framedb/framedb/internal/peers/deadpeer"
-	"github.com/framedb/framedb/internal/storage/caller"
+	"github.com/framedb/framedb/internal/lib/caller"
+	"github.com/framedb/framedb/internal/lib/deadpeer"
+	"github.com/framedb/framedb/internal/lib/feature"
 )
 
 // statusPath is the endpoint for an agent's identity and the member list, without the

@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
-	"github.com/framedb/framedb/internal/peers/certs"
-	"github.com/framedb/framedb/internal/peers/token"
-	"github.com/framedb/framedb/internal/personal"
-	"github.com/framedb/framedb/internal/text/agentaddr"
+	"github.com/framedb/framedb/internal/lib/agentaddr"
+	"github.com/framedb/framedb/internal/lib/certs"
+	"github.com/framedb/framedb/internal/lib/feature"
+	"github.com/framedb/framedb/internal/lib/personal"
+	"github.com/framedb/framedb/internal/lib/token"
 )
 
 const (

@@ -17,9 +17,9 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/proctest"
+	"github.com/framedb/framedb/internal/lib/feature"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/proctest"
 )
 
 // listenToo adds a unix socket that serves the password, and announces it in the status.
@@ -233,7 +233,7 @@ func TestClientWaitsForTheAgentThatItHasFound(t *testing.T) {
 			}
 		}))
 		c := newClient(t, client.Config{Addrs: []string{own.URL, second.URL}, RetryFor: -1})
-		polltest.Until(t, "the client finds its agent", func() error {
+		testkit.Until(t, "the client finds its agent", func() error {
 			_, err := c.Clusters(t.Context())
 			return err
 		})
@@ -263,11 +263,11 @@ func TestClientFailsOverToAProxyWithoutReadyz(t *testing.T) {
 		_, err := c.Clusters(t.Context())
 		return err
 	}
-	polltest.Until(t, "the client finds its agent", list)
+	testkit.Until(t, "the client finds its agent", list)
 
 	found.Store(true)
 	own.Close()
-	polltest.Until(t, "the client uses the proxy", list)
+	testkit.Until(t, "the client uses the proxy", list)
 }
 
 func TestStartingAgentIsPreferredToAPortWithTLS(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 func TestCallsUseTheirRoutes(t *testing.T) {
@@ -289,7 +289,7 @@ func TestRequestIDOfCallerIsSent(t *testing.T) {
 }
 
 func TestErrorsReportCallOutcome(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	read := func(ctx context.Context, c *client.Client) error { _, err := c.Cluster(ctx, "a"); return err }
 	change := func(ctx context.Context, c *client.Client) error { _, err := c.SyncCluster(ctx, "a"); return err }

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/replication/redisdial"
-	"github.com/framedb/framedb/internal/storage/localconn"
-	"github.com/framedb/framedb/internal/storage/pool"
+	"github.com/framedb/framedb/internal/memory/redisdial"
+	"github.com/framedb/framedb/internal/routing/pool"
+	"github.com/framedb/framedb/internal/transfer/localconn"
 )
 
 // Client calls the agents' v1 API. It is safe for concurrent use. It does no work between

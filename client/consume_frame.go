@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/sharedmem"
+	"github.com/framedb/framedb/internal/memory/sharedmem"
 )
 
 // Frame is a frame delivered to a consumer.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/sharedmem"
+	"github.com/framedb/framedb/internal/memory/sharedmem"
 )
 
 // consumerMemory is a reference-counted handle to an agent's shared memory. The connection

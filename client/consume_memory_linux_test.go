@@ -7,8 +7,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/framedb/framedb/internal/frames/sharedmem"
-	"github.com/framedb/framedb/internal/testkit/proctest"
+	"github.com/framedb/framedb/internal/memory/sharedmem"
+	"github.com/framedb/framedb/internal/test/testkit/proctest"
 )
 
 func TestConsumerGetsSharedMemoryFromABusyAgent(t *testing.T) {

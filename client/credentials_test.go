@@ -10,7 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/proctest"
+	"github.com/framedb/framedb/internal/test/testkit/proctest"
 )
 
 func serveOwnAgent(t *testing.T, socket, password string) *http.Server {

@@ -10,14 +10,12 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/framedb/framedb/internal/testkit/conntest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // The server stands for a load balancer: its address stays healthy, but the machine behind one connection is gone.
 func TestTransportLeavesAConnectionWhoseMachineIsGone(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -27,13 +25,13 @@ func TestTransportLeavesAConnectionWhoseMachineIsGone(t *testing.T) {
 	defer server.Close()
 	defer server.CloseClientConnections() // the end of the lost one never arrives
 
-	c, err := New(Config{Addrs: []string{server.URL}, AddrsOnly: true, RetryFor: polltest.Timeout})
+	c, err := New(Config{Addrs: []string{server.URL}, AddrsOnly: true, RetryFor: testkit.PollTimeout})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
 
-	web := http.Client{Transport: c.Transport(), Timeout: polltest.Timeout}
+	web := http.Client{Transport: c.Transport(), Timeout: testkit.PollTimeout}
 	put := func(ctx context.Context, text string) {
 		t.Helper()
 		req, _ := http.NewRequestWithContext(ctx, http.MethodPut, "http://agent/object", strings.NewReader(text))
@@ -50,6 +48,6 @@ func TestTransportLeavesAConnectionWhoseMachineIsGone(t *testing.T) {
 	put(t.Context(), "first")
 
 	var once sync.Once
-	lose := func(got httptrace.GotConnInfo) { once.Do(func() { conntest.Deafen(t, got.Conn) }) }
+	lose := func(got httptrace.GotConnInfo) { once.Do(func() { testkit.Deafen(t, got.Conn) }) }
 	put(httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{GotConn: lose}), "second")
 }

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/jobs/jobwire"
-	"github.com/framedb/framedb/internal/text/glob"
+	"github.com/framedb/framedb/internal/lib/glob"
+	"github.com/framedb/framedb/internal/lib/jobwire"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/text/glob"
+	"github.com/framedb/framedb/internal/lib/glob"
 )
 
 // describeSource is like describeDirectory, and also takes a file or a pattern.

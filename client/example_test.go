@@ -18,7 +18,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// The examples need a local agent. TestClientExamplesRun in internal/systemtest/consumers runs them,
+// The examples need a local agent. TestClientExamplesRun in internal/test/system/consumers runs them,
 // after it has prepared one with these commands:
 //
 //	framedb cluster create cameras

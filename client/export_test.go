@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/storage/pool"
+	"github.com/framedb/framedb/internal/routing/pool"
 )
 
 // SetSilence changes how long c lets an event stream be silent.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
-	"github.com/framedb/framedb/internal/testkit/proctest"
+	"github.com/framedb/framedb/internal/lib/feature"
+	"github.com/framedb/framedb/internal/test/testkit/proctest"
 )
 
 // call is a request that a fake agent got.

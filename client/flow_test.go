@@ -12,7 +12,7 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/lib/retry"
 )
 
 // slowBytes returns 64 KiB in every quarter of a second of the bubble's clock, for ten seconds.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/replication/sentinel"
-	"github.com/framedb/framedb/internal/text/textfile"
+	"github.com/framedb/framedb/internal/lib/textfile"
+	"github.com/framedb/framedb/internal/memory/sentinel"
 )
 
 // FrameDB reads and writes frames directly in Redis. It asks an agent only for the cluster

@@ -13,10 +13,9 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/planetest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/redistest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/planetest"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 )
 
 // classStep is described in testdata/README.md.
@@ -93,7 +92,7 @@ func newClassCase(t *testing.T, steps []classStep) *classCase {
 	}
 	members := 1
 	if has("failover") {
-		tiertest.Slow(t)
+		testkit.Slow(t)
 		members = 2
 	}
 
@@ -121,7 +120,7 @@ func (c *classCase) run(s *classStep) error {
 	case "delete_channel":
 		return c.db.RegisterFrameDeleteChannel(cam)
 	case "await":
-		polltest.Eventually(c.t, func() error { return c.get(s) })
+		testkit.Eventually(c.t, func() error { return c.get(s) })
 	case "require_sizes":
 		c.db.SetRequiredSizes(s.Sizes...)
 	case "upper_serializer":
@@ -188,7 +187,7 @@ func (c *classCase) decrement(s *classStep) error {
 // failover waits for the replica first, because Sentinel alone would lose the latest writes.
 func (c *classCase) failover() {
 	master, replica := c.first.Servers[0].Client(), c.first.Servers[1].Client()
-	polltest.Until(c.t, "the replica has all keys", polltest.Holds(func() bool {
+	testkit.Until(c.t, "the replica has all keys", testkit.Holds(func() bool {
 		keys := master.DBSize(c.t.Context()).Val()
 		return keys > 0 && replica.DBSize(c.t.Context()).Val() == keys
 	}))
@@ -197,7 +196,7 @@ func (c *classCase) failover() {
 
 func (c *classCase) move(to wire.ClusterName) {
 	c.agent.Write(cam, "tag-a", to, "")
-	polltest.Until(c.t, "the move is followed", polltest.Holds(func() bool {
+	testkit.Until(c.t, "the move is followed", testkit.Holds(func() bool {
 		_, mapping, _ := c.db.Cluster(c.t.Context(), cam)
 		return mapping.Cluster == to
 	}))

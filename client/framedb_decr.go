@@ -8,7 +8,7 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/replication/replicawait"
+	"github.com/framedb/framedb/internal/memory/replicawait"
 )
 
 // maxDecrCalls bounds the DecrBatchKeys calls that wait in a delete channel.

@@ -11,8 +11,8 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/planetest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/planetest"
 )
 
 // manySizes are n sizes from "<from>x1" on.
@@ -35,7 +35,7 @@ func queueDrops(t *testing.T, db *client.FrameDB, batch ...wire.Decrement) {
 // wantCount waits until frame n has the given count; "" means deleted.
 func wantCount(t *testing.T, rdb *redis.Client, n int, count string) {
 	t.Helper()
-	polltest.Until(t, "the count", func() error {
+	testkit.Until(t, "the count", func() error {
 		if got := rdb.Get(t.Context(), frame(n).Count()).Val(); got != count {
 			return fmt.Errorf("that of frame %d is %q, want %q", n, got, count)
 		}
@@ -86,7 +86,7 @@ func TestInvalidDefaultSizesBlockNothingElse(t *testing.T) {
 		wantCount(t, rdb, 0, "1")
 		// Valid sizes are used even if other metadata is invalid.
 		p.Write(cam, "tag-a", "c1", `{"sizes":["8x8"],"ref_count":-1}`)
-		polltest.Until(t, "the sizes are used", func() error {
+		testkit.Until(t, "the sizes are used", func() error {
 			queueDrops(t, db, wire.Decrement{Key: frame(2).Count(), By: 2})
 			if rdb.Exists(t.Context(), frame(2).Data("8x8")).Val() == 1 {
 				return errors.New("the data are there")
@@ -136,7 +136,7 @@ func TestInvalidCountOnFormerClusterBlocksNothingElse(t *testing.T) {
 	wantCount(t, old, 0, "1")
 	old.Set(t.Context(), frame(1).Count(), "x", 0)
 	p.Write(cam, "tag-a", "next", "")
-	polltest.Until(t, "the move is followed", func() error {
+	testkit.Until(t, "the move is followed", func() error {
 		_, m, err := db.Cluster(t.Context(), cam)
 		if m.Cluster != "next" {
 			return fmt.Errorf("it goes to %q, %v", m.Cluster, err)
@@ -170,7 +170,7 @@ func TestDecrementRetryCountsOnceAfterSizeChange(t *testing.T) {
 	}
 	want(t, "the count", drop(decrementOne(1)), 8)
 	p.Write(cam, "tag-a", "c1", `{"sizes":["8x8","4x4"]}`)
-	polltest.Until(t, "the metadata are heard of", func() error {
+	testkit.Until(t, "the metadata are heard of", func() error {
 		_, m, err := db.Cluster(t.Context(), cam)
 		if !strings.Contains(string(m.Metadata), "4x4") {
 			return fmt.Errorf("they are %s, %v", m.Metadata, err)

@@ -11,13 +11,12 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/planetest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/planetest"
 )
 
 func TestMovedSourceLosesNothing(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	p := planetest.Start(t)
 	p.AddCluster(t, "old", 1)
@@ -38,7 +37,7 @@ func TestMovedSourceLosesNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	polltest.Until(t, "the move is followed", func() error {
+	testkit.Until(t, "the move is followed", func() error {
 		_, m, err := db.Cluster(t.Context(), cam)
 		if m.Cluster != "new" {
 			return fmt.Errorf("it goes to %q, %v", m.Cluster, err)
@@ -66,7 +65,7 @@ func TestMoveIsLearnedFromAnotherAgent(t *testing.T) {
 	p.CloseClientConnections()
 	p.Server.Close()
 	p.Write(cam, "tag-a", "new", "")
-	polltest.Until(t, "the move is followed", func() error {
+	testkit.Until(t, "the move is followed", func() error {
 		_, m, err := db.Cluster(t.Context(), cam)
 		if m.Cluster != "new" {
 			return fmt.Errorf("it goes to %q, %v", m.Cluster, err)
@@ -114,7 +113,7 @@ func (a *asyncReads) callback(r client.FramesResult) {
 
 func (a *asyncReads) wantOnceEach(t *testing.T, many int) {
 	t.Helper()
-	polltest.Until(t, "all are called back", func() error {
+	testkit.Until(t, "all are called back", func() error {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		if len(a.calls) != many {
@@ -175,7 +174,7 @@ func TestCachedRoutesWorkWithoutAgent(t *testing.T) {
 	p.SetDown(true)
 	p.Write(cam, "tag-a", "c1", "{}")
 	asked := p.SourceRequests()
-	polltest.Until(t, "the route is in doubt", func() error {
+	testkit.Until(t, "the route is in doubt", func() error {
 		want(t, "the frame", read(t, db, frame(1).Data("8x8")), []string{"x"})
 		if p.SourceRequests() == asked {
 			return errors.New("the agent is not asked")

@@ -8,9 +8,9 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/planetest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/planetest"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 )
 
 func frameWithID(n int, count int64) ingest.Frame {
@@ -105,7 +105,7 @@ func TestStoreOnceReportsFailedTag(t *testing.T) {
 		t.Errorf("a cluster without replicas: %v", err)
 	}
 	p.Write(cam, "tag-a", "pair", "")
-	polltest.Until(t, "the frame is on both", func() error {
+	testkit.Until(t, "the frame is on both", func() error {
 		results, err := db.StoreOnce(t.Context(), cam, []ingest.Frame{frameWithID(1, 1)}, opts)
 		if err == nil && results[0].Level != (ingest.Level{Promise: ingest.Replicated, Replicas: 1}) {
 			t.Errorf("%+v", results)

@@ -12,9 +12,8 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/planetest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/planetest"
 )
 
 func TestDeleteChannelAppliesAllBeforeClose(t *testing.T) {
@@ -88,7 +87,7 @@ func TestCloseReportsFailedDecrements(t *testing.T) {
 }
 
 func TestAsyncReadsCallBackOnceInOrder(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	p := planetest.Start(t)
 	p.AddCluster(t, "c1", 1)
@@ -170,7 +169,7 @@ func TestFullChannelBlocksAndCloseRunsCallbacks(t *testing.T) {
 	<-begun
 	ended := make(chan error, 1)
 	go func() { ended <- db.Close() }()
-	polltest.Until(t, "it is closed", func() error {
+	testkit.Until(t, "it is closed", func() error {
 		if err := db.RegisterFramesChannel(cam, callback); !errors.Is(err, wire.ErrUnavailable) {
 			return fmt.Errorf("registering gives %v", err)
 		}

@@ -8,8 +8,8 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/redismaster"
-	"github.com/framedb/framedb/internal/peers/reach"
+	"github.com/framedb/framedb/internal/lib/reach"
+	"github.com/framedb/framedb/internal/memory/redismaster"
 )
 
 // A FrameDB goes through its agent if only that reaches a cluster. It learns of this from the error of the

@@ -10,9 +10,9 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/planetest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/planetest"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 )
 
 const cam = wire.SourceID("cam-1")
@@ -129,7 +129,7 @@ func TestPutFrameEnforcesMetadata(t *testing.T) {
 	}
 	for _, metadata := range []string{`{"sizes":"8x8"}`, `{"ref_count":-1}`, `{"ref_count":"x"}`} {
 		p.Write(cam, "tag-b", "c1", metadata)
-		polltest.Until(t, "the metadata are heard of", func() error {
+		testkit.Until(t, "the metadata are heard of", func() error {
 			_, err := db.PutFrame(t.Context(), frame(1), map[string][]byte{"8x8": nil}, frames.PutOptions{})
 			if !errors.Is(err, wire.ErrConflict) {
 				return fmt.Errorf("metadata %s: got %v", metadata, err)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/sharedmem"
+	"github.com/framedb/framedb/internal/memory/sharedmem"
 )
 
 // ViewOptions holds the options of [FrameDB.ViewFrames].

@@ -9,10 +9,10 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/framewrite"
-	"github.com/framedb/framedb/internal/frames/metadata"
-	"github.com/framedb/framedb/internal/frames/redismaster"
-	"github.com/framedb/framedb/internal/frames/sharedmem"
+	"github.com/framedb/framedb/internal/memory/framewrite"
+	"github.com/framedb/framedb/internal/memory/metadata"
+	"github.com/framedb/framedb/internal/memory/redismaster"
+	"github.com/framedb/framedb/internal/memory/sharedmem"
 )
 
 // OutputSerializer converts outputs to the values to store. It must not modify its

@@ -9,7 +9,7 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/replication/replicawait"
+	"github.com/framedb/framedb/internal/memory/replicawait"
 )
 
 // The methods in this file access frames through an agent, which costs a copy and a hop.

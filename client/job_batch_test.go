@@ -17,8 +17,8 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"github.com/framedb/framedb/internal/jobs/jobwire"
-	"github.com/framedb/framedb/internal/jobs/rate"
+	"github.com/framedb/framedb/client/internal/rate"
+	"github.com/framedb/framedb/internal/lib/jobwire"
 )
 
 // batchCase is an entry of testdata/batches.json, which Python's worker follows too.

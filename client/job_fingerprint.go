@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/personal"
-	"github.com/framedb/framedb/internal/text/shell"
+	"github.com/framedb/framedb/internal/lib/personal"
+	"github.com/framedb/framedb/internal/lib/shell"
 )
 
 // fingerprintOf returns what tells whether a function has changed between two runs, or "" if nothing does.

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/lib/jobwire"
 )
 
 // maxFailureText keeps a failure within jobwire.MaxLine, even if JSON escapes each byte.

@@ -12,9 +12,9 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/framedb/framedb/client/internal/rate"
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/internal/jobs/jobwire"
-	"github.com/framedb/framedb/internal/jobs/rate"
+	"github.com/framedb/framedb/internal/lib/jobwire"
 )
 
 func TestJobSuspectRunsAlone(t *testing.T) {

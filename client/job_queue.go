@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/framedb/framedb/internal/jobs/rate"
+	"github.com/framedb/framedb/client/internal/rate"
 )
 
 // jobQueue has the items of one worker. The agent bounds it.

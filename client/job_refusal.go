@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/framedb/framedb/internal/jobs/jobwire"
-	"github.com/framedb/framedb/internal/jobs/rate"
+	"github.com/framedb/framedb/client/internal/rate"
+	"github.com/framedb/framedb/internal/lib/jobwire"
 )
 
 // RefusedError is what a job's function returns, also wrapped, when an API has refused its call for now. That

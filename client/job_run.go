@@ -15,9 +15,9 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/framedb/framedb/client/internal/rate"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/jobs/jobwire"
-	"github.com/framedb/framedb/internal/jobs/rate"
+	"github.com/framedb/framedb/internal/lib/jobwire"
 )
 
 // maxJobWorkers bounds JobOptions.Workers. Each is a connection.

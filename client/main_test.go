@@ -3,7 +3,7 @@ package client_test
 import (
 	"testing"
 
-	"github.com/framedb/framedb/internal/testkit/leaktest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
-func TestMain(m *testing.M) { leaktest.Main(m) }
+func TestMain(m *testing.M) { testkit.RunAndCheckLeaks(m) }

@@ -14,9 +14,9 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/peers/reach"
-	"github.com/framedb/framedb/internal/storage/pool"
-	"github.com/framedb/framedb/internal/storage/reststore"
+	"github.com/framedb/framedb/internal/lib/reach"
+	"github.com/framedb/framedb/internal/routing/pool"
+	"github.com/framedb/framedb/internal/transfer/reststore"
 )
 
 // Objects returns the object store of a persistent instance or a cluster. A cluster's name

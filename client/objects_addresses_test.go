@@ -11,9 +11,9 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/mysqltest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 )
 
 func TestObjectsLearnTheActiveAddressBeforeTheirLocationExpires(t *testing.T) {
@@ -46,7 +46,7 @@ func TestObjectsLearnTheActiveAddressBeforeTheirLocationExpires(t *testing.T) {
 	client.KeepLocation(c, "corpus")
 
 	active.Store(&second)
-	polltest.Eventually(t, func() error {
+	testkit.Eventually(t, func() error {
 		if place, err := c.Locate(t.Context(), "corpus"); err != nil || place.Address != second {
 			return fmt.Errorf("got %s and %v, want %s", place.Address, err, second)
 		}

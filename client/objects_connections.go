@@ -3,7 +3,7 @@ package client
 import (
 	"context"
 
-	"github.com/framedb/framedb/internal/storage/localconn"
+	"github.com/framedb/framedb/internal/transfer/localconn"
 )
 
 func (c *Client) newLocalConnections() *localconn.Pool {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/storage/localfile"
-	"github.com/framedb/framedb/internal/storage/reststore"
+	"github.com/framedb/framedb/internal/lib/localfile"
+	"github.com/framedb/framedb/internal/transfer/reststore"
 )
 
 // LocalObject is one version of an object as a file on this machine.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/storage/localfile"
+	"github.com/framedb/framedb/internal/lib/localfile"
 )
 
 // localBatch is how many small objects of a folder are in memory at once.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 func TestOlderAgentIsRefusedUntilItsUpgrade(t *testing.T) {
@@ -64,7 +64,7 @@ func TestOlderAgentIsRefusedWithoutRetries(t *testing.T) {
 	agent.isOlder.Store(true)
 	c := newClient(t, client.Config{RetryFor: time.Hour}, agent)
 
-	ctx, cancel := context.WithTimeout(t.Context(), polltest.Timeout)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.PollTimeout)
 	defer cancel()
 
 	_, listErr := c.Clusters(ctx)

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/personal"
+	"github.com/framedb/framedb/internal/lib/personal"
 )
 
 // PersonalAddr is the address of the user's own agent, whose data is in $XDG_DATA_HOME/framedb. A client

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/lib/retry"
 )
 
 const (

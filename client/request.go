@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/replication/replicawait"
+	"github.com/framedb/framedb/internal/memory/replicawait"
 )
 
 // request describes one call of the v1 API. Its builder methods return modified copies.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/lib/retry"
 )
 
 // FinishedFrame is a frame of a run that each awaited group has acknowledged or given up.

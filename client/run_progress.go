@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/lib/retry"
 )
 
 // runLead is how many frames a run writes beyond what RunOptions.Progress has noted.

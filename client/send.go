@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/lib/retry"
 )
 
 // The backoff grows from firstPause to maxPause with ±50 % jitter. Clients find a

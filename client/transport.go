@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/buffers"
-	"github.com/framedb/framedb/internal/storage/localconn"
+	"github.com/framedb/framedb/internal/lib/buffers"
+	"github.com/framedb/framedb/internal/transfer/localconn"
 )
 
 // Transport returns a transport for routes that stream, such as those of objects. It ignores a

@@ -1,5 +1,7 @@
 // Package cluster uses gossip (memberlist) to track which agents are alive and where they
 // listen.
+//
+// This package and those below it are not an API, and change freely. Programs import package client.
 package cluster
 
 import (

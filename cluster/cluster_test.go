@@ -14,11 +14,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/leaktest"
-	"github.com/framedb/framedb/internal/testkit/memnet"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/proctest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/memnet"
+	"github.com/framedb/framedb/internal/test/testkit/proctest"
 )
 
 // memberlist does not wait for its own goroutines, the longest of which ends a
@@ -27,7 +25,7 @@ func TestMain(m *testing.M) {
 	// The race detector crashes when two threads run overdue timers of one synctest bubble
 	// at once, as memberlist's tickers do (go.dev/issue/78156). It still finds races on one.
 	runtime.GOMAXPROCS(1)
-	leaktest.Main(m)
+	testkit.RunAndCheckLeaks(m)
 }
 
 func key(digit string) []byte { return []byte(strings.Repeat(digit, keySize)) }
@@ -87,7 +85,7 @@ func isGone(name wire.NodeName) func([]Member) bool {
 // poll waits for a condition that has no notification.
 func poll(t *testing.T, limit time.Duration, desc string, ok func() bool) {
 	t.Helper()
-	if err := polltest.Try(limit, polltest.Holds(ok)); err != nil {
+	if err := testkit.Try(limit, testkit.Holds(ok)); err != nil {
 		t.Fatalf("%s: %v", desc, err)
 	}
 }
@@ -194,7 +192,7 @@ func TestSingleAgentLeavesWithoutWaiting(t *testing.T) {
 // TestCrashIsDetectedAndNameRejoins is the restart of an agent that was
 // killed: same name, another port.
 func TestCrashIsDetectedAndNameRejoins(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a := open(t, config("a"))
 	b := open(t, config("b", a.Addr()))

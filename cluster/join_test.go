@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/memnet"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/memnet"
 )
 
 // runInBubble runs a test with a fake clock and an in-memory network.
@@ -53,7 +53,7 @@ func openMany(t *testing.T, network *memnet.Network, n int, join ...string) (age
 }
 
 func TestFiftyAgentsConverge(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	runInBubble(t, func(t *testing.T, network *memnet.Network) {
 		agents, names := openMany(t, network, 50, "10.0.0.1:7946", "10.0.0.2:7946", "10.9.9.9:7946")
 		converge(t, agents, 10*time.Second)
@@ -74,7 +74,7 @@ func TestFiftyAgentsConverge(t *testing.T) {
 
 // The partition lasts longer than memberlist remembers dead members.
 func TestPartitionedHalvesRejoin(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	for name, join := range map[string][]string{
 		"one half has the address to join": {"10.0.0.1:7946"},
 		"each half has one":                {"10.0.0.1:7946", "10.0.0.4:7946"},

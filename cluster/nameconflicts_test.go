@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/framedb/framedb/internal/testkit/memnet"
+	"github.com/framedb/framedb/internal/test/testkit/memnet"
 )
 
 // Both agents see the conflict. So does a third agent, which keeps the first as its

@@ -1,6 +1,8 @@
 // Package deploy defines the drivers that run Redis clusters and databases. A driver
 // starts, finds and stops processes or pods. It does not choose the master or start
-// failovers: actors/instance does that, based on what Redis and Sentinel report.
+// failovers: actors/memory does that, based on what Redis and Sentinel report.
+//
+// This package and those below it are not an API, and change freely. Programs import package client.
 package deploy
 
 import (

@@ -44,7 +44,7 @@ else
     "Install mariadb-server-core, or build deploy/Dockerfile" >&2
 fi
 
-env -u GOOS -u GOARCH go -C internal/systemtest/e2e/lab/src/img run ./mkimage -ref "$2" -o "$out/framedb.tar" -arch "$(go env GOARCH)" \
+env -u GOOS -u GOARCH go -C internal/test/system/e2e/lab/src/img run ./mkimage -ref "$2" -o "$out/framedb.tar" -arch "$(go env GOARCH)" \
   -user 65532:65532 -entrypoint '["/usr/bin/framedb"]' ${mariadb[@]+"${mariadb[@]}"} \
   -file "src=$out/licenses.txt,dst=/usr/share/doc/framedb/licenses.txt" \
   -file "src=$out/framedb,dst=/usr/bin/framedb" -file "src=$out/ca-certificates.crt,dst=/etc/ssl/certs/ca-certificates.crt"

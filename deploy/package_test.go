@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/framedb/framedb/internal/testkit/proctest"
+	"github.com/framedb/framedb/internal/test/testkit/proctest"
 )
 
 // packageHost is a machine for the package's scripts. Its systemctl prints its calls.

@@ -2,8 +2,8 @@ package deploy
 
 import (
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/peers/certs"
-	"github.com/framedb/framedb/internal/replication/redisdial"
+	"github.com/framedb/framedb/internal/lib/certs"
+	"github.com/framedb/framedb/internal/memory/redisdial"
 )
 
 // TLS holds what a node needs for clusters with TLS. A nil TLS is that of an agent without

@@ -9,8 +9,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/agentparts"
-	"github.com/framedb/framedb/internal/testkit/proctest"
-	"github.com/framedb/framedb/internal/testkit/usertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/proctest"
 )
 
 // acceptFrom returns the server's end of a connection to a unix socket.
@@ -69,7 +69,7 @@ func TestSharedMemoryAdmitsTheAgentsUser(t *testing.T) {
 }
 
 func TestSharedMemoryGivesAnotherUserTheAnonymousRole(t *testing.T) {
-	from := acceptFrom(t, usertest.Dialer(t))
+	from := acceptFrom(t, testkit.OtherUserDialer(t))
 	for _, role := range []string{"none", "reader", "writer"} {
 		if got := sharedMemoryRole(t, role, from); got != role {
 			t.Errorf("got %s, want %s", got, role)

@@ -16,8 +16,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/agentparts"
-	"github.com/framedb/framedb/internal/testkit/proctest"
-	"github.com/framedb/framedb/internal/testkit/usertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/proctest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -167,9 +167,9 @@ func TestEachRouteChecksEachCaller(t *testing.T) {
 			}
 
 			t.Run("another user", func(t *testing.T) {
-				lab.checkRoutes(t, usertest.Dialer(t), accessCase{"on loopback", false, nil, c.stranger})
-				lab.checkRoutes(t, usertest.Dialer(t), accessCase{"on the socket", true, nil, c.stranger})
-				lab.checkRoutes(t, usertest.Dialer(t), accessCase{"a writer on the socket", true, bearer(writerToken), "writer"})
+				lab.checkRoutes(t, testkit.OtherUserDialer(t), accessCase{"on loopback", false, nil, c.stranger})
+				lab.checkRoutes(t, testkit.OtherUserDialer(t), accessCase{"on the socket", true, nil, c.stranger})
+				lab.checkRoutes(t, testkit.OtherUserDialer(t), accessCase{"a writer on the socket", true, bearer(writerToken), "writer"})
 			})
 		})
 	}

@@ -14,9 +14,9 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/clusterpool"
-	"github.com/framedb/framedb/internal/frames/groupstore"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/memory/clusterpool"
+	"github.com/framedb/framedb/internal/memory/groupstore"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // solidJPEG is a JPEG in one colour.
@@ -85,7 +85,7 @@ type recent struct {
 // The newest frame, its picture and the earlier frames are found with or without
 // announcements.
 func TestNewestFramesAreFound(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	for _, announce := range []bool{true, false} {
 		t.Run(fmt.Sprintf("announced=%v", announce), func(t *testing.T) {
@@ -153,7 +153,7 @@ func (a *api) checkPicture(t *testing.T, last wire.FrameKey) {
 
 // A format that browsers cannot show is rejected with the reason.
 func TestPictureRejectsUnsupportedFormats(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a, c := withRedis(t, 1)
 	to := frames.New(frames.Config{Password: a.cfg.Password, Sentinels: a.cfg.Sentinels}, "real", c.Members("real"))

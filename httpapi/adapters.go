@@ -5,8 +5,8 @@ import (
 
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/httpapi/internal/control"
-	"github.com/framedb/framedb/httpapi/internal/ingestapi"
+	"github.com/framedb/framedb/httpapi/control"
+	"github.com/framedb/framedb/httpapi/ingestapi"
 )
 
 // The areas cannot import this package, so they declare the interfaces of parts.go again.

@@ -8,30 +8,30 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/httpapi/internal/activity"
-	"github.com/framedb/framedb/httpapi/internal/bodyapi"
-	"github.com/framedb/framedb/httpapi/internal/compat"
-	"github.com/framedb/framedb/httpapi/internal/control"
-	"github.com/framedb/framedb/httpapi/internal/frameapi"
-	"github.com/framedb/framedb/httpapi/internal/groupapi"
-	"github.com/framedb/framedb/httpapi/internal/ingestapi"
-	"github.com/framedb/framedb/httpapi/internal/jobapi"
-	"github.com/framedb/framedb/httpapi/internal/objectapi"
-	"github.com/framedb/framedb/httpapi/internal/objectguard"
-	"github.com/framedb/framedb/httpapi/internal/recordingapi"
-	"github.com/framedb/framedb/httpapi/internal/resources"
-	"github.com/framedb/framedb/httpapi/internal/s3"
-	"github.com/framedb/framedb/httpapi/internal/status"
-	"github.com/framedb/framedb/httpapi/internal/thumbnail"
-	"github.com/framedb/framedb/httpapi/internal/traffic"
-	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/fleet/placement"
-	"github.com/framedb/framedb/internal/frames/clusterpool"
-	"github.com/framedb/framedb/internal/peers/catchup"
-	"github.com/framedb/framedb/internal/peers/peerauth"
-	"github.com/framedb/framedb/internal/personal"
-	"github.com/framedb/framedb/internal/replication/redisdial"
-	"github.com/framedb/framedb/internal/video/rawjpeg"
+	"github.com/framedb/framedb/httpapi/activity"
+	"github.com/framedb/framedb/httpapi/bodyapi"
+	"github.com/framedb/framedb/httpapi/compat"
+	"github.com/framedb/framedb/httpapi/configapi"
+	"github.com/framedb/framedb/httpapi/control"
+	"github.com/framedb/framedb/httpapi/frameapi"
+	"github.com/framedb/framedb/httpapi/ingestapi"
+	"github.com/framedb/framedb/httpapi/objectapi"
+	"github.com/framedb/framedb/httpapi/objectguard"
+	"github.com/framedb/framedb/httpapi/s3"
+	"github.com/framedb/framedb/httpapi/status"
+	"github.com/framedb/framedb/httpapi/thumbnail"
+	"github.com/framedb/framedb/httpapi/web"
+	"github.com/framedb/framedb/httpapi/web/traffic"
+	"github.com/framedb/framedb/internal/cameras/api/groupapi"
+	"github.com/framedb/framedb/internal/cameras/api/recordingapi"
+	"github.com/framedb/framedb/internal/cameras/rawjpeg"
+	jobapi "github.com/framedb/framedb/internal/jobs/api"
+	"github.com/framedb/framedb/internal/lib/catchup"
+	"github.com/framedb/framedb/internal/lib/peerauth"
+	"github.com/framedb/framedb/internal/lib/personal"
+	"github.com/framedb/framedb/internal/memory/clusterpool"
+	"github.com/framedb/framedb/internal/memory/redisdial"
+	"github.com/framedb/framedb/internal/routing/placement"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -135,7 +135,7 @@ func (cfg *Config) dropMetrics(name wire.ClusterName) {
 // areas holds the handlers. Each area gets only what it uses, and none knows another.
 type areas struct {
 	compat    *compat.Service
-	resources *resources.Service
+	resources *configapi.Service
 	status    *status.Service
 	frames    *frameapi.Service
 	groups    *groupapi.Service
@@ -174,7 +174,7 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 			Driver: cfg.Driver, Namespace: cfg.Namespace, Store: cfg.Store, Nodes: adaptNodes(cfg.Nodes), Control: s.control, Clusters: s.clusters,
 			Planner: s.planner,
 		}),
-		resources: resources.New(resources.Config{
+		resources: configapi.New(configapi.Config{
 			Driver: cfg.Driver,
 			Node:   cfg.Node, Ingest: ingest.Status,
 			Password: cfg.Password, Store: cfg.Store, Raft: cfg.Raft, GiveUpNode: cfg.giveUpNode, Web: s.web, Control: s.control, Stopping: s.stopping,

@@ -7,9 +7,9 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/clusterpool"
-	"github.com/framedb/framedb/internal/frames/groupstore"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/memory/clusterpool"
+	"github.com/framedb/framedb/internal/memory/groupstore"
+	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -38,7 +38,7 @@ func withSilentGate(t *testing.T) *api {
 }
 
 func TestBacklogHasOnlyWhatIsAskedFor(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a := withSilentGate(t)
 
@@ -60,7 +60,7 @@ func TestBacklogHasOnlyWhatIsAskedFor(t *testing.T) {
 }
 
 func TestSilentSourceIsNotBlamedForItsMissingNode(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a := withSilentGate(t)
 	a.store.must(t, state.RegisterNode{Node: wire.Node{Name: "gone"}})

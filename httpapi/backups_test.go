@@ -14,10 +14,10 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/storage/backup"
-	"github.com/framedb/framedb/internal/testkit/mysqltest"
-	"github.com/framedb/framedb/internal/testkit/s3test"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/test/testkit/s3test"
+	"github.com/framedb/framedb/internal/transfer/backup"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -102,7 +102,7 @@ func result200[Report any](t *testing.T, r answer) Report {
 const backupsOfDisk = "/v1/framedbs/disk/backups"
 
 func TestBackupsAreCreatedRestoredAndDeleted(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a := newBackupFixture(t)
 	a.put("disk", "a/1", "one")
@@ -163,7 +163,7 @@ func TestBackupsAreCreatedRestoredAndDeleted(t *testing.T) {
 }
 
 func TestInvalidBackupsAreRefused(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a := newBackupFixture(t)
 	a.put("disk", "a", "one")
@@ -233,7 +233,7 @@ func TestInvalidSchedulesAreRefused(t *testing.T) {
 
 // Disconnecting cancels a job, and a new request resumes it. Concurrent jobs are limited.
 func TestBackupResumesAfterDisconnect(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a := newBackupFixture(t)
 	for i := range 20 {
@@ -328,7 +328,7 @@ func (fx backupFixture) blockUploads(pieces int) (held <-chan struct{}) {
 }
 
 func TestBackupsOfASetAreThoseOfItsMembers(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a := newBackupFixture(t)
 	a.put("disk", "k", "data")
@@ -358,7 +358,7 @@ func TestBackupsOfASetAreThoseOfItsMembers(t *testing.T) {
 }
 
 func TestBackupsOfAFormerInstanceAreForeign(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a := newBackupFixture(t)
 	a.put("disk", "k", "data")

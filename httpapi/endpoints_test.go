@@ -10,7 +10,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // endpoint is a route with a call of it that succeeds on a populated API.
@@ -329,7 +329,7 @@ func encoded(t testing.TB, v any) string {
 }
 
 func TestValidCallsSucceed(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	for _, e := range endpoints() {
 		if e.status == 0 {
 			continue
@@ -439,7 +439,7 @@ func TestMissingAndMistypedFieldsAreNamed(t *testing.T) {
 // The first FrameDB's endpoints ignore unknown fields and take the last of two;
 // v1 refuses both.
 func TestUnknownAndRepeatedFieldsAreRefusedOnlyInV1(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	for _, e := range endpoints() {
 		if e.body == "" {
 			continue

@@ -7,7 +7,7 @@ import (
 
 	"github.com/gin-gonic/gin"
 
-	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/httpapi/web"
 )
 
 // Roles returns each route's required role by method and path, or "" if it has none.

@@ -16,13 +16,13 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/framedb/framedb/actors/groups"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/replication/sentinel"
-	"github.com/framedb/framedb/internal/storage/pool"
-	"github.com/framedb/framedb/internal/testkit/storetest"
+	"github.com/framedb/framedb/internal/cameras/groups"
+	"github.com/framedb/framedb/internal/memory/sentinel"
+	"github.com/framedb/framedb/internal/routing/pool"
+	"github.com/framedb/framedb/internal/test/testkit/storetest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

@@ -1,6 +1,8 @@
 // Package httpapi serves FrameDB's REST API on TCP and on the agent's unix socket. The API
 // consists of the v1 resources, events, metrics, the OpenAPI document, and endpoints that
 // are compatible with the first version of FrameDB.
+//
+// This package and those below it are not an API, and change freely. Programs import package client.
 package httpapi
 
 import (
@@ -17,10 +19,10 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/httpapi/web"
 	"github.com/framedb/framedb/internal/agentparts"
-	"github.com/framedb/framedb/internal/peers/deadpeer"
-	"github.com/framedb/framedb/internal/replication/sentinel"
+	"github.com/framedb/framedb/internal/lib/deadpeer"
+	"github.com/framedb/framedb/internal/memory/sentinel"
 )
 
 // Connection limits. Bodies, large responses and event stream chunks have their own, much

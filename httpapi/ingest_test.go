@@ -19,7 +19,7 @@ import (
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/images"
+	"github.com/framedb/framedb/internal/lib/images"
 )
 
 // fakeIngest stands in for the service that takes frames in; it keeps what it took.

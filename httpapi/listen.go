@@ -8,7 +8,7 @@ import (
 	"syscall"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/disk/socketfile"
+	"github.com/framedb/framedb/internal/lib/socketfile"
 )
 
 // maxSocketPath is the longest path that fits in sockaddr_un with its terminating NUL.

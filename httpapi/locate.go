@@ -5,10 +5,10 @@ import (
 	"net/url"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/httpapi/internal/control"
-	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/storage/copies"
-	"github.com/framedb/framedb/internal/storage/pool"
+	"github.com/framedb/framedb/httpapi/control"
+	"github.com/framedb/framedb/httpapi/web"
+	"github.com/framedb/framedb/internal/persistent/copies"
+	"github.com/framedb/framedb/internal/routing/pool"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

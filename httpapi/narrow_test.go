@@ -17,7 +17,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -56,7 +56,7 @@ func (a *api) doNarrow(method, path, body string, header ...string) answer {
 }
 
 func TestNarrowTokenIsCheckedOnEveryRoute(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	tokens := newNarrowTokens(t)
 	a := newAPI(t, tokens.configure).populate()

@@ -6,13 +6,13 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/internal/testkit/apitest"
-	"github.com/framedb/framedb/internal/testkit/mysqltest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/apitest"
+	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
 )
 
 func TestNarrowTokenWatchesNoSegmentsOfOtherSources(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	const ownSegment = "recordings/cam/2026-01-01/00/00-00.000.ts"
 

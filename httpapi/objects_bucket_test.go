@@ -8,17 +8,17 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/storage/bodies"
-	"github.com/framedb/framedb/internal/testkit/apitest"
-	"github.com/framedb/framedb/internal/testkit/buckettest"
-	"github.com/framedb/framedb/internal/testkit/mysqltest"
-	"github.com/framedb/framedb/internal/testkit/objecttest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/persistent/bodies"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/apitest"
+	"github.com/framedb/framedb/internal/test/testkit/buckettest"
+	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/test/testkit/objecttest"
 )
 
 // A bucket changes its layout at 128 KiB, so the suite's large objects can be small.
 func TestRESTPassesStoreSuiteOnABucket(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	database := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0")
 	for name, place := range buckettest.Places(t) {
 		t.Run(name, func(t *testing.T) {

@@ -25,10 +25,10 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/peers/token"
-	"github.com/framedb/framedb/internal/storage/localconn"
-	"github.com/framedb/framedb/internal/testkit/apitest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/lib/token"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/apitest"
+	"github.com/framedb/framedb/internal/transfer/localconn"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -106,7 +106,7 @@ func TestLocalConnectionAuditsDeletesAsHTTPDoes(t *testing.T) {
 	}
 
 	// Over HTTP, the line may follow the answer.
-	polltest.Eventually(t, func() error {
+	testkit.Eventually(t, func() error {
 		counts := countAuditEntries(t, log)
 		if got := slices.Collect(maps.Values(counts)); !slices.Equal(got, []int{2, 2, 2, 2}) {
 			return fmt.Errorf("got the audit lines %v, want the same four for each way", counts)

@@ -22,15 +22,14 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/peers/token"
-	"github.com/framedb/framedb/internal/storage/bodies"
-	"github.com/framedb/framedb/internal/storage/localconn"
-	"github.com/framedb/framedb/internal/testkit/apitest"
-	"github.com/framedb/framedb/internal/testkit/buckettest"
-	"github.com/framedb/framedb/internal/testkit/mysqltest"
-	"github.com/framedb/framedb/internal/testkit/noisetest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/lib/token"
+	"github.com/framedb/framedb/internal/persistent/bodies"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/apitest"
+	"github.com/framedb/framedb/internal/test/testkit/buckettest"
+	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
+	"github.com/framedb/framedb/internal/transfer/localconn"
 )
 
 // The sizes of a file that Go's client verifies whole, and of one that it verifies by its blocks.
@@ -70,7 +69,7 @@ func (s *localSite) use(way apitest.Way, secret *token.File) {
 
 func (s *localSite) put(key objects.Key, size int) []byte {
 	s.Helper()
-	data := noisetest.Bytes(string(key), size)
+	data := testkit.Noise(string(key), size)
 	if _, err := s.store.Put(s.Context(), key, bytes.NewReader(data), objects.PutOptions{}); err != nil {
 		s.Fatal(err)
 	}
@@ -142,7 +141,7 @@ func testConnectionServesAllSizes(s *localSite) {
 
 	var keys []objects.Key
 	for _, size := range []int{1, 9000, bodies.MaxInline, wholeFile, localconn.MaxWhole, blockFile, 5 << 20} {
-		key, data := objects.Key(fmt.Sprint("a b/", size)), noisetest.Bytes("a", size)
+		key, data := objects.Key(fmt.Sprint("a b/", size)), testkit.Noise("a", size)
 		stored, err := s.store.Put(s.Context(), key, bytes.NewReader(data), opts)
 		if err != nil {
 			s.Fatal(err)
@@ -302,7 +301,7 @@ func testConnectionLeavesNoDescriptor(s *localSite) {
 		}
 	}
 
-	polltest.Until(s, "one descriptor is left", polltest.Holds(func() bool { return s.openBodies() == 1 }))
+	testkit.Until(s, "one descriptor is left", testkit.Holds(func() bool { return s.openBodies() == 1 }))
 }
 
 func testConnectionEndsWithoutAReader(s *localSite) {
@@ -310,7 +309,7 @@ func testConnectionEndsWithoutAReader(s *localSite) {
 	get := localconn.Message{Kind: localconn.Get, Key: "a"}
 
 	deaf := s.request(get, nil)
-	polltest.Until(s, "the agent ends the connection", polltest.Holds(func() bool { return deaf.Request(get, nil) != nil }))
+	testkit.Until(s, "the agent ends the connection", testkit.Holds(func() bool { return deaf.Request(get, nil) != nil }))
 
 	s.wantReply(deaf, localconn.File)
 	if reply, err := deaf.Receive(); err == nil {
@@ -349,7 +348,7 @@ func testConnectionEndsAfterMalformedMessage(s *localSite) {
 func testConnectionStoresNoShortPut(s *localSite) {
 	s.request(localconn.Message{Kind: localconn.Put, Key: "a", Size: blockFile}, make([]byte, blockFile-1)).Fail(nil)
 
-	polltest.Until(s, "the put has ended", polltest.Holds(func() bool { return s.counts()["framedb_http_requests_in_flight"] == 0 }))
+	testkit.Until(s, "the put has ended", testkit.Holds(func() bool { return s.counts()["framedb_http_requests_in_flight"] == 0 }))
 	if found, err := s.store.Exists(s.Context(), "a"); found || err != nil {
 		s.Errorf("got %v and %v, want no object", found, err)
 	}
@@ -403,7 +402,7 @@ func testConnectionIsCounted(t *testing.T, database *mysqltest.Server) {
 		}
 	}
 
-	polltest.Eventually(t, func() error {
+	testkit.Eventually(t, func() error {
 		want, got := sites[0].counts(), sites[1].counts()
 
 		// Over HTTP, a batch also has a line for each object.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/storage/redisstore"
-	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/memory/redisstore"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 )
 
 // heldPuts is a backend whose put reads its object, and then ends with what arrives on outcome.

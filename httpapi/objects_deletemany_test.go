@@ -15,7 +15,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/storage/objectstream"
+	"github.com/framedb/framedb/internal/transfer/objectstream"
 )
 
 // wantResults compares the code of each key's error, or "ok", and returns the results.

@@ -14,14 +14,12 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/storage/objectstream"
-	"github.com/framedb/framedb/internal/testkit/apitest"
-	"github.com/framedb/framedb/internal/testkit/buckettest"
-	"github.com/framedb/framedb/internal/testkit/linktest"
-	"github.com/framedb/framedb/internal/testkit/mysqltest"
-	"github.com/framedb/framedb/internal/testkit/noisetest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/apitest"
+	"github.com/framedb/framedb/internal/test/testkit/buckettest"
+	"github.com/framedb/framedb/internal/test/testkit/linktest"
+	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/transfer/objectstream"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -117,7 +115,7 @@ func (b manyBucket) postFrom(t *testing.T, route string, body io.Reader, header 
 }
 
 func TestManyObjectsOfABucket(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a, origin := apitest.Start(t), linktest.NewOrigin(t)
 	origin.WriteAll(map[string]string{"a": "linked", "changed": "old", "gone": "old", "empty": ""})
@@ -153,7 +151,7 @@ func (b manyBucket) testPlainGoClient(t *testing.T) {
 }
 
 func (b manyBucket) testGet(t *testing.T) {
-	body, huge := string(noisetest.Bytes("body", 200_000)), strings.Repeat("h", objectstream.MaxGetObject+1)
+	body, huge := string(testkit.Noise("body", 200_000)), strings.Repeat("h", objectstream.MaxGetObject+1)
 	for key, data := range map[string]string{"row": "row", "empty": "", "body": body, "damaged": body, "huge": huge} {
 		putObject(t, b.store, key, data)
 	}
@@ -306,7 +304,7 @@ func TestManyObjectsCheckTheTokenForEachKey(t *testing.T) {
 }
 
 func TestManyObjectsOfABucketCheckTheTokenForEachKey(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	const segment, results = "recordings/vault/2026-01-01/00/00-00.000.ts", "recordings/detector.vault/2026-01-31/10/more.jsonl"
 	tokens := newNarrowTokens(t)
@@ -332,7 +330,7 @@ func TestManyObjectsOfABucketCheckTheTokenForEachKey(t *testing.T) {
 	t.Run("a revoked token stores no further group", func(t *testing.T) {
 		// The second entry with one key ends the first group.
 		body := io.MultiReader(strings.NewReader(uploadOf("revoked", "before")+uploadOf("revoked", "after")), pause(func() {
-			polltest.Until(t, "the first group is stored", func() error {
+			testkit.Until(t, "the first group is stored", func() error {
 				_, err := store.Stat(t.Context(), "revoked")
 				return err
 			})

@@ -17,13 +17,13 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/storage/redisstore"
-	"github.com/framedb/framedb/internal/storage/reststore"
-	"github.com/framedb/framedb/internal/testkit/apitest"
-	"github.com/framedb/framedb/internal/testkit/mysqltest"
-	"github.com/framedb/framedb/internal/testkit/objecttest"
-	"github.com/framedb/framedb/internal/testkit/redistest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/memory/redisstore"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/apitest"
+	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/test/testkit/objecttest"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
+	"github.com/framedb/framedb/internal/transfer/reststore"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -74,7 +74,7 @@ func rest(t testing.TB, base string, id wire.FrameDBID) *reststore.Backend {
 
 // TestRESTPassesStoreSuiteOnMariaDB runs the suite through the routes and a MariaDB.
 func TestRESTPassesStoreSuiteOnMariaDB(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0")
 	apitest.EachWay(t, func(t *testing.T, way apitest.Way) { testStoreSuiteOnMariaDB(t, s, way) })
 }
@@ -127,7 +127,7 @@ func (f fixedMaster) Redis(context.Context) (*redis.Client, error) { return f.Cl
 // TestRESTPassesStoreSuiteOnRedis runs the suite through the routes and a real Redis, a database
 // for each test.
 func TestRESTPassesStoreSuiteOnRedis(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	apitest.EachWay(t, testStoreSuiteOnRedis)
 }
 

@@ -14,12 +14,10 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/testkit/mysqltest"
-	"github.com/framedb/framedb/internal/testkit/noisetest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/redistest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/httpapi/web"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 )
 
 // withObjects is an API with the persistent instance "corpus", which a MariaDB
@@ -46,7 +44,7 @@ func (a *api) allObjects(path string) string {
 }
 
 func TestObjectsAreStoredAndServedOverHTTP(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a := withObjects(t)
 	c := newContract(t, a)
@@ -150,7 +148,7 @@ func TestObjectsAreStoredAndServedOverHTTP(t *testing.T) {
 
 // A missing instance is not reported as a missing object.
 func TestMissingInstanceDiffersFromMissingObject(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a := withObjects(t)
 	for path, field := range map[string]string{corpus + "/nothing": "key", "/v1/framedbs/nobody/objects/nothing": "framedb_id", "/v1/framedbs/a-redis-node-7/objects/x": "framedb_id"} {
@@ -170,7 +168,7 @@ func TestMissingInstanceDiffersFromMissingObject(t *testing.T) {
 }
 
 func TestBadObjectRequestsChangeNothing(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a := withObjects(t)
 	a.do("PUT", corpus+"/there", "there").want(t, 201)
@@ -232,7 +230,7 @@ func TestBadObjectRequestsChangeNothing(t *testing.T) {
 
 // Keys are decoded once, and a '+' is a '+'.
 func TestObjectKeysInPathsAreDecodedOnce(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a := withObjects(t)
 	for path, key := range map[string]string{
@@ -284,7 +282,7 @@ func raw(t *testing.T, base, method, text string) (*http.Response, *bufio.Reader
 }
 
 func TestInvalidUploadsAreRejected(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a := withObjects(t)
 	base := a.tcp()
@@ -340,7 +338,7 @@ func TestInvalidUploadsAreRejected(t *testing.T) {
 
 // Valid uploads succeed, and bytes after Content-Length are not stored.
 func TestValidUploadsAreStoredUpToContentLength(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a := withObjects(t)
 	base := a.tcp()
@@ -365,7 +363,7 @@ func TestValidUploadsAreStoredUpToContentLength(t *testing.T) {
 
 // A request that can be rejected from its headers gets no 100 Continue.
 func TestUploadIsRejectedBeforeContinue(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a := withObjects(t)
 	base := a.tcp()
@@ -398,14 +396,14 @@ func TestUploadIsRejectedBeforeContinue(t *testing.T) {
 
 // A wrong byte is never sent as part of an answer that looks whole.
 func TestDamagedObjectDownloadIsAborted(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0")
 	a := newAPI(t)
 	name, db := database(t, s)
 	a.persistent("corpus", s, name)
 	base := a.tcp()
-	data := noisetest.Bytes("large", 20<<20)
+	data := testkit.Noise("large", 20<<20)
 	a.do("PUT", corpus+"/large", string(data)).want(t, 201)
 	const damaged = 10 << 20 // a byte in the part that is
 	var part int
@@ -448,7 +446,7 @@ func replicated(t *testing.T, c *redistest.Cluster) {
 
 // A cluster's name and each member ID resolve to the master, also after a failover.
 func TestObjectsOfAClusterGoToItsMaster(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a, c := withRedis(t, 2)
 	paths := []string{"/v1/framedbs/real-redis-node-0/objects/", "/v1/framedbs/real-redis-node-1/objects/", "/v1/framedbs/real/objects/"}
@@ -481,7 +479,7 @@ func TestObjectsOfAClusterGoToItsMaster(t *testing.T) {
 	for _, s := range c.Servers {
 		s.Kill()
 	}
-	polltest.Until(t, "the cluster is unavailable", func() error {
+	testkit.Until(t, "the cluster is unavailable", func() error {
 		if r := a.get(paths[0] + "k00"); r.status != 503 {
 			return fmt.Errorf("%d %s", r.status, r.body)
 		}

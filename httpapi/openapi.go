@@ -8,7 +8,7 @@ import (
 	"github.com/gin-gonic/gin"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/httpapi/web"
 )
 
 // openapiYAML describes every route. A test checks that the document and the route table

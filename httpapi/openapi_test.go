@@ -15,7 +15,7 @@ import (
 	"github.com/getkin/kin-openapi/routers"
 	"github.com/gin-gonic/gin"
 
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 func document(t testing.TB, a *api) *openapi3.T {
@@ -166,7 +166,7 @@ func pathParams(t testing.TB, route, path string) map[string]string {
 // Real answers are as the document describes them, without a field more, and
 // so are the requests that were accepted.
 func TestResponsesMatchOpenAPI(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	c := newContract(t, newAPI(t))
 	for _, e := range endpoints() {
@@ -187,7 +187,7 @@ func TestResponsesMatchOpenAPI(t *testing.T) {
 }
 
 func TestFrameResponsesMatchOpenAPI(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a, _ := withRedis(t, 1)
 	c := newContract(t, a)

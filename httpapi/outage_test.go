@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/lib/findings"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

@@ -18,7 +18,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/httpapi/web"
 )
 
 // pageFiles holds the web page at /. There is no build step.

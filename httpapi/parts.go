@@ -10,7 +10,7 @@ import (
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/storage/backup"
+	"github.com/framedb/framedb/internal/transfer/backup"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

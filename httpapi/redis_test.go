@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/replication/sentinel"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/memory/sentinel"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -85,7 +85,7 @@ func TestDiscoveryFollowsSentinel(t *testing.T) {
 // some learn of it later.
 func waitAgreed(t *testing.T, a *api, c *redistest.Cluster, slave wire.Endpoint) {
 	t.Helper()
-	polltest.Until(t, "all Sentinels know the replica", func() error {
+	testkit.Until(t, "all Sentinels know the replica", func() error {
 		for _, r := range a.cfg.Sentinels.Ask(t.Context(), c.Sentinels()) {
 			if len(r.Replicas) != 1 || r.Replicas[0].Endpoint != slave || r.Replicas[0].Down {
 				return fmt.Errorf("%+v", r)

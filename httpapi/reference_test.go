@@ -9,7 +9,7 @@ import (
 
 	"github.com/getkin/kin-openapi/openapi3"
 
-	"github.com/framedb/framedb/internal/testkit/goldentest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // TestRouteReferenceMatchesOpenAPI keeps docs/reference/routes.md equal to openapi.yaml and the routes' roles.
@@ -45,7 +45,7 @@ func TestRouteReferenceMatchesOpenAPI(t *testing.T) {
 	if listed != len(roles) {
 		t.Errorf("%d of %d routes have a tag that openapi.yaml declares", listed, len(roles))
 	}
-	goldentest.Check(t, "../docs/reference/routes.md", page.String())
+	testkit.CheckGolden(t, "../docs/reference/routes.md", page.String())
 }
 
 func fieldName(name string, required bool) string {

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/peers/peerauth"
+	"github.com/framedb/framedb/internal/lib/peerauth"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

@@ -13,14 +13,14 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/apitest"
-	"github.com/framedb/framedb/internal/testkit/mysqltest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/apitest"
+	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
 )
 
 // Simple clients send all of a request before they read anything.
 func TestRefusedUploadIsReadSoThatItsSenderLearnsWhy(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a := apitest.Start(t)
 	a.BucketWith("corpus", mysqltest.Start(t), wire.Bodies{Node: "n1", Size: "1Ki"})
@@ -77,7 +77,7 @@ func TestRefusedUploadIsReadSoThatItsSenderLearnsWhy(t *testing.T) {
 }
 
 func TestSlowUploadsIntoABucketLeaveOtherCallsWorking(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a := apitest.Start(t)
 	a.Bucket("corpus", mysqltest.Start(t))

@@ -8,7 +8,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/fleet/placement"
+	"github.com/framedb/framedb/internal/routing/placement"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -85,7 +85,7 @@ func TestRevokedTokenLosesItsRequests(t *testing.T) {
 			events := response(t, watcher, 200)
 			_, camera := begin(t, addr, "POST /v1/ingest/cam-1", writerToken, "Content-Type: video/x-motion-jpeg", "Transfer-Encoding: chunked")
 			_, waiter := begin(t, addr, fmt.Sprint("GET /v1/sources/later?index=", a.store.View().Index()), readerToken)
-			polltest.Until(t, "all requests run", func() error {
+			testkit.Until(t, "all requests run", func() error {
 				if page := a.get("/metrics").body; !strings.Contains(page, "framedb_http_requests_in_flight 7\n") {
 					return fmt.Errorf("%s", page)
 				}

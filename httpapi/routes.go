@@ -4,14 +4,14 @@ import (
 	"slices"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/httpapi/internal/compat"
-	"github.com/framedb/framedb/httpapi/internal/control"
-	"github.com/framedb/framedb/httpapi/internal/objectapi"
-	"github.com/framedb/framedb/httpapi/internal/resources"
-	"github.com/framedb/framedb/httpapi/internal/status"
-	"github.com/framedb/framedb/httpapi/internal/traffic"
-	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/storage/keyloan"
+	"github.com/framedb/framedb/httpapi/compat"
+	"github.com/framedb/framedb/httpapi/configapi"
+	"github.com/framedb/framedb/httpapi/control"
+	"github.com/framedb/framedb/httpapi/objectapi"
+	"github.com/framedb/framedb/httpapi/status"
+	"github.com/framedb/framedb/httpapi/web"
+	"github.com/framedb/framedb/httpapi/web/traffic"
+	"github.com/framedb/framedb/internal/jobs/keyloan"
 )
 
 // routes lists the whole API. Each entry starts with the required role. Changing a mapping
@@ -154,7 +154,7 @@ func (s *Server) v1Routes() []web.Route {
 
 		web.Reader.Get("/v1/sources", s.control.Reads(s.resources.ListSources, wire.TableMappings)).Narrow(web.PrefixInQuery),
 		web.Reader.Get("/v1/sources/:source", s.control.Reads(s.resources.GetSource, wire.TableMappings, wire.TableInstances)).Narrow(web.SourceInPath),
-		web.Admin.Post("/v1/sources/:source/mappings", web.Quick(resources.PlainMapping, s.resources.CreateMapping, "node_tag")),
+		web.Admin.Post("/v1/sources/:source/mappings", web.Quick(configapi.PlainMapping, s.resources.CreateMapping, "node_tag")),
 		web.Admin.Patch("/v1/sources/:source/mappings/:tag", web.Strict(s.resources.UpdateMapping)),
 		web.Admin.Delete("/v1/sources/:source/mappings/:tag", s.resources.RemoveMapping),
 		web.Reader.Get("/v1/balance", s.resources.PlanBalance),

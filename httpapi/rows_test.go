@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -62,7 +62,7 @@ func TestSlowReadersHoldOneChunk(t *testing.T) {
 
 // An idle stream holds almost no memory.
 func TestIdleStreamsHoldLittleMemory(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	const readers = 10
 	inBubble(t, func(t *testing.T, a *api, dial func() net.Conn) {
 		a.addLargeSources()
@@ -84,7 +84,7 @@ func TestIdleStreamsHoldLittleMemory(t *testing.T) {
 
 // Long and short lists arrive complete, and short ones have a Content-Length.
 func TestListsArriveComplete(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	a := newAPI(t).addLargeSources()
 	base := a.tcp()
 	defer http.DefaultClient.CloseIdleConnections()
@@ -146,7 +146,7 @@ func TestResetIsConsistentSnapshot(t *testing.T) {
 // Large buffered responses share a limit, which does not apply to the response to a
 // change.
 func TestLargeResponsesShareMemoryLimit(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	a := newAPI(t).populate()
 	for i := range 4000 {
 		a.store.must(t, state.CreateMapping{Source: wire.SourceID(fmt.Sprintf("a-source-with-a-long-name-%04d", i)), NodeTag: "node-1", Cluster: "alpha"})

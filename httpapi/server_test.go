@@ -16,11 +16,11 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/disk/socketfile"
-	"github.com/framedb/framedb/internal/testkit/leaktest"
+	"github.com/framedb/framedb/internal/lib/socketfile"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
-func TestMain(m *testing.M) { leaktest.Main(m) }
+func TestMain(m *testing.M) { testkit.RunAndCheckLeaks(m) }
 
 // serve serves the API on a listener until the test ends.
 func (a *api) serve(l net.Listener) {

@@ -19,11 +19,10 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/storage/prefetch"
-	"github.com/framedb/framedb/internal/testkit/apitest"
-	"github.com/framedb/framedb/internal/testkit/mysqltest"
-	"github.com/framedb/framedb/internal/testkit/noisetest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/lib/prefetch"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/apitest"
+	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
 )
 
 const (
@@ -102,17 +101,17 @@ func withBothKinds(t *testing.T) (*api, map[wire.FrameDBID]func(key, data string
 }
 
 func TestTarHasAFolderInKeyOrder(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a, writers := withBothKinds(t)
 	for id, writeDirectly := range writers {
 		store, route := a.cfg.Objects.Store(id), "/v1/framedbs/"+string(id)
-		data := map[string]string{"f/": "", "f//x": "slashes", "f/large": string(noisetest.Bytes("large", prefetch.MaxObject+1))}
+		data := map[string]string{"f/": "", "f//x": "slashes", "f/large": string(testkit.Noise("large", prefetch.MaxObject+1))}
 		for i := range 70 { // three pages, of which the first overflows its batch
-			data[fmt.Sprintf("f/%02d", i)] = string(noisetest.Bytes(fmt.Sprint(i), i))
+			data[fmt.Sprintf("f/%02d", i)] = string(testkit.Noise(fmt.Sprint(i), i))
 		}
 		for i := range prefetch.MaxBytes/prefetch.MaxObject + 1 {
-			data[fmt.Sprintf("f/%02d", i)] = string(noisetest.Bytes(fmt.Sprint(i), prefetch.MaxObject))
+			data[fmt.Sprintf("f/%02d", i)] = string(testkit.Noise(fmt.Sprint(i), prefetch.MaxObject))
 		}
 		for key, content := range data {
 			putObject(t, store, key, content)
@@ -299,12 +298,12 @@ func TestTarHasTheLimitsOfATransfer(t *testing.T) {
 }
 
 func TestTarOfABucketEndsInADamagedBody(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a := apitest.Start(t)
 	files := a.Bucket("corpus", mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0"))
 	store := objects.New(rest(t, a.URL, "corpus"))
-	large := string(noisetest.Bytes("large", 3<<20))
+	large := string(testkit.Noise("large", 3<<20))
 	putObject(t, store, "a", "small")
 	putObject(t, store, "b", large)
 	putObject(t, store, "c", "small")

@@ -10,8 +10,8 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
-	"github.com/framedb/framedb/internal/testkit/videotest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/videotest"
 )
 
 func clipOf(t *testing.T, spec videotest.Spec) string {
@@ -23,7 +23,7 @@ func clipOf(t *testing.T, spec videotest.Spec) string {
 }
 
 func TestThumbnailGoesByTheContent(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a, _ := withRedis(t, 1)
 	photo := string(solidJPEG(t, 640, 320))

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"net"
 
-	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/httpapi/web"
 	"github.com/framedb/framedb/internal/agentparts"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -160,7 +160,7 @@ func TestAuthErrorNamesRequiredRole(t *testing.T) {
 
 // Valid requests to reader routes propose no command and change no frame.
 func TestRoutesOfReaderRoleAreReadOnly(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a, c := withRedis(t, 1)
 	a.store.must(t, state.CreateStorage{ID: "disk-1", Spec: wire.StorageSpec{NodeTag: "node-1"}})

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -101,7 +101,7 @@ func TestTrafficLeavesTheBytesOfClustersToRedis(t *testing.T) {
 }
 
 func TestTrafficCountsTheBytesOfADatabase(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a := withObjects(t)
 	upload := uploadOf("a", "0123456789")

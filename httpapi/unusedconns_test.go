@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/framedb/framedb/internal/testkit/memnet"
+	"github.com/framedb/framedb/internal/test/testkit/memnet"
 )
 
 func TestShutdownWaitsForRequestsButNotForUnusedConnections(t *testing.T) {

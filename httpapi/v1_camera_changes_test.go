@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -32,7 +32,7 @@ func settingsOfGate(a *api) wire.IngestionSpec {
 }
 
 func TestCameraResponsesMatchOpenAPI(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a := newAPI(t).populate()
 	c := newContract(t, a)

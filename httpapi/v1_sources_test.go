@@ -7,13 +7,13 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/fieldtest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // A mapping is copied field by field from the request to the command to the row.
 func TestNewMappingKeepsEveryField(t *testing.T) {
 	a := newAPI(t).populate()
-	in := fieldtest.Filled[wire.CreateMapping](t)
+	in := testkit.Filled[wire.CreateMapping](t)
 	in.NodeTag, in.Cluster = "node-1", "beta"
 	body, err := json.Marshal(in)
 	res := a.do("POST", "/v1/sources/new/mappings", string(body)).want(t, 201)

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -95,7 +95,7 @@ func TestClusterRemovalEndsCreateWait(t *testing.T) {
 // eventually polls for up to a minute.
 func eventually(t testing.TB, desc string, f func() bool) {
 	t.Helper()
-	polltest.Until(t, desc, polltest.Holds(f))
+	testkit.Until(t, desc, testkit.Holds(f))
 }
 
 func TestV1RoutesManageMappings(t *testing.T) {

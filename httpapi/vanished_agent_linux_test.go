@@ -8,13 +8,12 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/testkit/conntest"
-	"github.com/framedb/framedb/internal/testkit/proctest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/proctest"
 )
 
 func TestSynchronizeNoticesAVanishedAgent(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	vanished := proctest.Listen(t)
 	defer vanished.Close()
@@ -28,7 +27,7 @@ func TestSynchronizeNoticesAVanishedAgent(t *testing.T) {
 			}
 			conn, err := net.Dial("tcp", vanished.Addr().String())
 			if err == nil {
-				conntest.Deafen(t, conn)
+				testkit.Deafen(t, conn)
 			}
 			return conn, err
 		}

@@ -16,9 +16,9 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/peers/certs"
-	"github.com/framedb/framedb/internal/testkit/certstest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/lib/certs"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/certstest"
 )
 
 // vanishingConsumers reports when a consumer's connection fails. If busy is set, it sends
@@ -65,7 +65,7 @@ func vanish(conn *net.TCPConn) error {
 
 // The kernel's defaults take minutes, and the test waits for one.
 func TestVanishedConsumerIsNoticed(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	secure, err := certs.Open(certstest.New(t).Agent(t.TempDir()), slog.New(slog.DiscardHandler))
 	if err != nil {

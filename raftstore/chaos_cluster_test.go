@@ -17,7 +17,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/memnet"
+	"github.com/framedb/framedb/internal/test/testkit/memnet"
 )
 
 const (

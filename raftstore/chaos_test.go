@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // randomRun is how long random faults go on, without soakEnv.
@@ -14,7 +14,7 @@ const randomRun = 12 * time.Second
 // Random faults follow each other while messages are dropped, duplicated and delayed, and
 // snapshots replace most of the log.
 func TestStoreSurvivesRandomFaults(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	c := newChaos(t, 5, true)
 	w, roving := c.work(linearizableClients), c.rovingWatch()

@@ -8,7 +8,7 @@ import (
 	"syscall"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/text/shell"
+	"github.com/framedb/framedb/internal/lib/shell"
 )
 
 // isDiskFull reports whether err stems from a full disk, a quota or a file size limit.

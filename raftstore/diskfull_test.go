@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // fullDisk makes the store's writes fail with ENOSPC while the returned flag is set.
@@ -78,7 +78,7 @@ func TestFullDiskIsReportedAndRecovers(t *testing.T) {
 // waitFor polls.
 func waitFor(t *testing.T, desc string, ok func() bool) {
 	t.Helper()
-	polltest.Until(t, desc, polltest.Holds(ok))
+	testkit.Until(t, desc, testkit.Holds(ok))
 }
 
 func TestStoreClosesOnFullDisk(t *testing.T) {

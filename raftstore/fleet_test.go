@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // fastMembership is a Membership for tests.
@@ -203,7 +203,7 @@ func (f *fleet) describe() string {
 // waitFor waits until ok.
 func (f *fleet) waitFor(desc string, ok func() bool) {
 	f.t.Helper()
-	if err := polltest.Try(polltest.Timeout, polltest.Holds(ok)); err != nil {
+	if err := testkit.Try(testkit.PollTimeout, testkit.Holds(ok)); err != nil {
 		f.t.Fatalf("%s: %v; %s", desc, err, f.describe())
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/raftstore/peer"
 )
 
@@ -17,7 +17,7 @@ func waitForReturn(t *testing.T, call func() error) error {
 	t.Helper()
 	answer := make(chan error, 1)
 	go func() { answer <- call() }()
-	polltest.Until(t, "the call returns", polltest.Holds(func() bool { return len(answer) > 0 }))
+	testkit.Until(t, "the call returns", testkit.Holds(func() bool { return len(answer) > 0 }))
 	return <-answer
 }
 
@@ -49,10 +49,10 @@ func TestCloseEndsWaitForConfigurationChange(t *testing.T) {
 		}
 		gated.gate.Store(&s.logs.stopping)
 		admit("n2")
-		polltest.Until(t, "the state machine is held", polltest.Holds(gated.held.Load))
+		testkit.Until(t, "the state machine is held", testkit.Holds(gated.held.Load))
 		last := s.raft.LastIndex()
 		change := admit("n3")
-		polltest.Until(t, "the change is queued", polltest.Holds(func() bool { return s.raft.AppliedIndex() > last }))
+		testkit.Until(t, "the change is queued", testkit.Holds(func() bool { return s.raft.AppliedIndex() > last }))
 		closeStore(t, s)
 		if err := waitForReturn(t, func() error { return s.configured(change) }); err != nil && !errors.Is(err, wire.ErrOutcomeUnknown) {
 			t.Fatal(err)

@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/memnet"
+	"github.com/framedb/framedb/internal/test/testkit/memnet"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

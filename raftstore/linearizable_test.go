@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/raftstore/peer"
 )
 
@@ -121,7 +121,7 @@ func (cl *clients) finish(watches ...*watch) {
 const linearizableClients = 10
 
 func TestHistoriesAreLinearizable(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	faults := map[string]func(*chaos){
 		"the leader is killed": func(c *chaos) {

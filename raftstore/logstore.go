@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/disk/atomicfile"
+	"github.com/framedb/framedb/internal/lib/atomicfile"
 	"github.com/framedb/framedb/raftstore/wal"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -69,7 +69,7 @@ func TestAgentRestartsAtNewAddress(t *testing.T) {
 // and an n2 that knows nothing there is no majority that has what was
 // acknowledged.
 func TestWipedVoterDoesNotVote(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	f := founded(t, 3)
 	f.makeLeader("n1")
@@ -170,7 +170,7 @@ func TestUnreachableVoterIsReplaced(t *testing.T) {
 // TestMembershipChurnLosesNothing restarts, kills and wipes one agent of
 // five at a time, whichever.
 func TestMembershipChurnLosesNothing(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	f := founded(t, 5)
 	acknowledged := []wire.ClusterName{"a"}

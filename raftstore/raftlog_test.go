@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/framedb/framedb/internal/testkit/memnet"
+	"github.com/framedb/framedb/internal/test/testkit/memnet"
 	"github.com/hashicorp/go-hclog"
 )
 

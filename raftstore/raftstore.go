@@ -1,5 +1,7 @@
 // Package raftstore runs one Raft node with package state as its state machine. Callers
 // propose commands, read the state and watch it for changes.
+//
+// This package and those below it are not an API, and change freely. Programs import package client.
 package raftstore
 
 import (

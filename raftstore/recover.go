@@ -16,8 +16,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/peers/raftterm"
 	"github.com/framedb/framedb/raftstore/peer"
+	"github.com/framedb/framedb/raftstore/raftterm"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

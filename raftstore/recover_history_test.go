@@ -15,8 +15,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/peers/raftterm"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/raftstore/raftterm"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -83,7 +83,7 @@ func (c *chaos) checkAgreement(follower *node, source wire.SourceID) {
 }
 
 func TestRecoveredFollowerEndsWithTheLeadersState(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	for _, tc := range []struct {
 		name                 string

@@ -14,7 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -22,7 +22,7 @@ import (
 // retries, snapshots, restarts and crashes beside a model of what must be
 // there.
 func TestReopeningNeverLosesAnAcknowledgedWrite(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	root := t.TempDir()
 	restarts := 0

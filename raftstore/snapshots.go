@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"github.com/framedb/framedb/internal/disk/atomicfile"
+	"github.com/framedb/framedb/internal/lib/atomicfile"
 )
 
 // retainSnapshots is how many snapshots stay: the newest, and one more in case

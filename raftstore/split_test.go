@@ -7,14 +7,14 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // Gossip declares an agent dead while Raft still reaches it, as happens with mismatched
 // keys. The agent counts as alive, keeps its vote and cannot be forgotten until it really
 // stops.
 func TestHeartbeatsOverrideGossip(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	f := newFleet(t, 4)
 	f.change = func(c *Config) { c.Expect, c.MaxVoters, c.hooks.failureDelay = 4, 3, 200*time.Millisecond }

@@ -18,9 +18,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/retry"
-	"github.com/framedb/framedb/internal/testkit/leaktest"
-	"github.com/framedb/framedb/internal/testkit/memnet"
+	"github.com/framedb/framedb/internal/lib/retry"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/memnet"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -28,7 +28,7 @@ func TestMain(m *testing.M) {
 	if child, ok := children[os.Getenv(childEnv)]; ok {
 		childMain(child)
 	}
-	leaktest.Main(m)
+	testkit.RunAndCheckLeaks(m)
 }
 
 // tester is what helpers need of *testing.T and *rapid.T.

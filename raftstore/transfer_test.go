@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/raftstore/peer"
 )
 
@@ -203,7 +203,7 @@ func TestCatchUpQueuesFollowTheConfiguration(t *testing.T) {
 		if err := s.configured(change); err != nil {
 			t.Fatal(err)
 		}
-		polltest.Until(t, "each follower has a queue", polltest.Holds(func() bool { return len(s.catchUpQueues.all()) == want }))
+		testkit.Until(t, "each follower has a queue", testkit.Holds(func() bool { return len(s.catchUpQueues.all()) == want }))
 	}
 	wantQueues(s.raft.AddNonvoter("n2", peer.Address("n2", s.Addr()), 0, 0), 1)
 	wantQueues(s.raft.RemoveServer("n2", 0, 0), 0)

@@ -37,4 +37,4 @@ jobs:
       run: |
         ~/.tiup/bin/tiup playground "$TIDB_VERSION" --host 127.0.0.1 --tiflash 0 --without-monitor &
         timeout 600 bash -c 'until curl -fs http://127.0.0.1:10080/status; do sleep 2; done'
-        go test -count 1 -timeout 45m -run '^TestTiDB(Passes|Handles|Write|Reaches)' ./internal/storage/sqlstore
+        go test -count 1 -timeout 45m -run '^TestTiDB(Passes|Handles|Write|Reaches)' ./internal/persistent/sqlstore

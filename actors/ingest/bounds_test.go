@@ -16,7 +16,7 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // bitmap returns a PNM of about n bytes.
@@ -56,7 +56,7 @@ func heapAllocated() uint64 {
 // All entrances and the spool carry more than the limit at once. The test
 // is not parallel because it measures the heap.
 func TestIngestPathsShareMemoryLimit(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	const bound, one, each = 24 << 20, 5_000_000, 5
 	fx := newFixture(t, func(c *Config) { c.MemoryBytes = bound })
 	fx.service.memory.maxWait = time.Hour

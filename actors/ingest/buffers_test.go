@@ -8,7 +8,7 @@ import (
 
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 func TestBufferCapacityWastesLittleMemory(t *testing.T) {
@@ -46,7 +46,7 @@ func TestPoolReusesAndUnmapsBuffers(t *testing.T) {
 // TestPendingFrameBuffersAreNotReused acknowledges frames long before they are
 // written, from memory and by way of the spool.
 func TestPendingFrameBuffersAreNotReused(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	const frames = 60
 	for name, spill := range map[string]time.Duration{"memory": time.Minute, "spool": time.Millisecond} {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/framedb/framedb/actors/ingest/spool"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/disk/atomicfile"
-	"github.com/framedb/framedb/internal/disk/freespace"
+	"github.com/framedb/framedb/internal/lib/atomicfile"
+	"github.com/framedb/framedb/internal/lib/freespace"
 )
 
 // A spooled frame that its target will never take becomes the directory

@@ -13,7 +13,7 @@ import (
 	"github.com/framedb/framedb/actors/ingest/spool"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // fullDisk is a disk on which no file grows while full is set.
@@ -35,7 +35,7 @@ func (f plainFile) Datasync() error { return f.Sync() }
 
 // Producers get ErrDiskFull, unless their frames do not need the disk.
 func TestDiskFullErrorIsTypedAndClears(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	var full atomic.Bool
 	fx := newFixture(t, func(c *Config) {
@@ -93,7 +93,7 @@ func TestDiskFullErrorIsTypedAndClears(t *testing.T) {
 
 // A spool that cannot be opened does not block writes to a healthy instance.
 func TestSpoolOpenFailureDoesNotBlockWrites(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	fx := newFixture(t, nil)
 	blocked := filepath.Dir(spoolOf(fx.cfg.SpoolDir, partitionKey{source, OfTag("rack-1")}))

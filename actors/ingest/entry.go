@@ -5,7 +5,7 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/ingest"
-	"github.com/framedb/framedb/internal/frames/framewrite"
+	"github.com/framedb/framedb/internal/memory/framewrite"
 )
 
 // entry is one frame on its way to one target.

@@ -9,9 +9,9 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/clusterpool"
-	"github.com/framedb/framedb/internal/frames/groupstore"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/memory/clusterpool"
+	"github.com/framedb/framedb/internal/memory/groupstore"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // withGroups gives the source groups and a history of 100 frames. It returns the gate in
@@ -171,7 +171,7 @@ func TestNoSpoolFailsWhenTargetIsDownOrSlow(t *testing.T) {
 
 // The stream's second frame arrives when the target has recovered.
 func TestNoSpoolKeepsOrderAfterFailure(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	fx := newFixture(t, nil)
 	g := fx.withGroups()

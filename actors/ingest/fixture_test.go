@@ -16,9 +16,8 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/leaktest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 )
 
 func TestMain(m *testing.M) {
@@ -27,7 +26,7 @@ func TestMain(m *testing.M) {
 		child(spec)
 		return
 	}
-	leaktest.Main(m)
+	testkit.RunAndCheckLeaks(m)
 }
 
 type quietLogger struct{}
@@ -124,7 +123,7 @@ func (fx *fixture) start() {
 
 func (fx *fixture) eventually(desc string, f func() error) {
 	fx.t.Helper()
-	polltest.Until(fx.t, desc, f)
+	testkit.Until(fx.t, desc, f)
 }
 
 // memoryIsReleased waits until all memory is released. A partition may still hold frames after

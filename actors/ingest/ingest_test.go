@@ -12,7 +12,7 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/framewrite"
+	"github.com/framedb/framedb/internal/memory/framewrite"
 )
 
 func TestFramesAreWrittenCompletely(t *testing.T) {

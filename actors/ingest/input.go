@@ -11,12 +11,12 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/actors/ingest/watch"
-	"github.com/framedb/framedb/actors/internal/job"
+	"github.com/framedb/framedb/actors/task"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/images"
-	"github.com/framedb/framedb/internal/video/demand"
+	"github.com/framedb/framedb/internal/cameras/demand"
+	"github.com/framedb/framedb/internal/lib/images"
 )
 
 // Queues is the cluster that a queue is on, such as a *frames.Cluster.
@@ -97,7 +97,7 @@ func (f *Fetcher) Run(ctx context.Context) {
 	if f.Input.Kind == InputList || f.Input.Kind == InputStream {
 		parts = append(parts, newQueueKeeper(f, source, log).run)
 	}
-	job.Run(ctx, parts...)
+	task.Run(ctx, parts...)
 }
 
 // fetchFrom fetches until ctx ends, and then closes source.

@@ -10,12 +10,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/framedb/framedb/actors/internal/job"
+	"github.com/framedb/framedb/actors/task"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/groupstore"
-	"github.com/framedb/framedb/internal/video"
-	"github.com/framedb/framedb/internal/video/demand"
+	"github.com/framedb/framedb/internal/cameras/demand"
+	"github.com/framedb/framedb/internal/cameras/video"
+	"github.com/framedb/framedb/internal/memory/groupstore"
 )
 
 // CameraInput is a camera and how to decode it. A change of any field needs a new connection.
@@ -88,7 +88,7 @@ func (f *Fetcher) runCamera(ctx context.Context, log *slog.Logger) {
 		},
 	}
 	c.update(func(s *FetchStatus) { s.Camera.State, s.Camera.Cause, s.Trouble = wire.CameraConnecting, "", nil })
-	job.Run(ctx, func(ctx context.Context) {
+	task.Run(ctx, func(ctx context.Context) {
 		defer close(c.backlog)
 		c.connect(ctx, camera)
 	}, c.store)

@@ -15,9 +15,9 @@ import (
 	"github.com/framedb/framedb/actors/ingest/watch"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/buckettest"
-	"github.com/framedb/framedb/internal/testkit/mysqltest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/buckettest"
+	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
 )
 
 // hookedBackend lets a test act around each put.
@@ -117,7 +117,7 @@ func (w *dataFixture) wantObjects(want map[string]string) {
 }
 
 func TestDataInput(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	db := mysqltest.Start(t)
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/groupstore"
+	"github.com/framedb/framedb/internal/memory/groupstore"
 )
 
 // demandInterval is how often a camera that skips nothing asks whether it may. It also bounds

@@ -17,7 +17,7 @@ import (
 	"github.com/framedb/framedb/actors/ingest/watch"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/images"
+	"github.com/framedb/framedb/internal/lib/images"
 )
 
 // fileBatch holds the frames of several files that are ingested together.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/groupstore"
-	"github.com/framedb/framedb/internal/video"
+	"github.com/framedb/framedb/internal/cameras/video"
+	"github.com/framedb/framedb/internal/memory/groupstore"
 )
 
 // gapTimeout bounds the report of a gap, so that a silent cluster does not keep frames from the spool.

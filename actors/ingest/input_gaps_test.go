@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/groupstore"
-	"github.com/framedb/framedb/internal/video"
+	"github.com/framedb/framedb/internal/cameras/video"
+	"github.com/framedb/framedb/internal/memory/groupstore"
 )
 
 // gapJournal is a destination that notes each gap, and fails the first reports.

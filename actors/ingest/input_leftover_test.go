@@ -12,8 +12,8 @@ import (
 	"github.com/framedb/framedb/actors/ingest/watch"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/framewrite"
-	"github.com/framedb/framedb/internal/testkit/proctest"
+	"github.com/framedb/framedb/internal/memory/framewrite"
+	"github.com/framedb/framedb/internal/test/testkit/proctest"
 )
 
 // The next owner reclaims a dead agent's elements, but only after claimIdle.

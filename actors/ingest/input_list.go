@@ -12,7 +12,7 @@ import (
 
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/lib/retry"
 )
 
 // listFetcher ingests a Redis list to which producers LPUSH one frame per element (see

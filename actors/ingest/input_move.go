@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/actors/ingest/watch"
-	"github.com/framedb/framedb/internal/disk/atomicfile"
+	"github.com/framedb/framedb/internal/lib/atomicfile"
 )
 
 // changedError reports that a file is being written again. The file therefore stays in the

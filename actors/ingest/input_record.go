@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/framedb/framedb/actors/internal/job"
-	"github.com/framedb/framedb/internal/retry"
-	"github.com/framedb/framedb/internal/video"
+	"github.com/framedb/framedb/actors/task"
+	"github.com/framedb/framedb/internal/cameras/video"
+	"github.com/framedb/framedb/internal/lib/retry"
 )
 
 // recordRetry is the pause between two attempts to record a camera that runs unrecorded.
@@ -20,7 +20,7 @@ func (c *cameraFetcher) run(ctx context.Context, camera *video.Camera) {
 	}
 	for ctx.Err() == nil {
 		connected, reconnect := context.WithCancel(ctx)
-		job.Run(connected, camera.Run, func(ctx context.Context) {
+		task.Run(connected, camera.Run, func(ctx context.Context) {
 			defer reconnect()
 			c.awaitRecorder(ctx)
 		})

@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/framedb/framedb/actors/internal/job"
+	"github.com/framedb/framedb/actors/task"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/video"
+	"github.com/framedb/framedb/internal/cameras/video"
 )
 
 // connect runs a camera until ctx ends, and beside it the stream of its recording, if that has a URL.
@@ -19,7 +19,7 @@ func (c *cameraFetcher) connect(ctx context.Context, camera *video.Camera) {
 	copier := c.splitOffRecording(camera)
 	c.setRecordState(wire.CameraConnecting)
 	defer c.setRecordState("")
-	job.Run(ctx, camera.Run, func(ctx context.Context) { c.run(ctx, copier) })
+	task.Run(ctx, camera.Run, func(ctx context.Context) { c.run(ctx, copier) })
 }
 
 // splitOffRecording returns the copier of the record URL, which records in place of camera.

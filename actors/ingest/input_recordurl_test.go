@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/video"
+	"github.com/framedb/framedb/internal/cameras/video"
 )
 
 func TestRecordURLSharesLoginOnlyOnCamerasHost(t *testing.T) {

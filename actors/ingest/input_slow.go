@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/framedb/framedb/internal/video"
+	"github.com/framedb/framedb/internal/cameras/video"
 )
 
 // slowReport is how long a frame that was lost to slow decoding is the camera's trouble.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/framedb/framedb/internal/video"
+	"github.com/framedb/framedb/internal/cameras/video"
 )
 
 func TestCameraCountsFramesThatDecodingWasTooSlowFor(t *testing.T) {

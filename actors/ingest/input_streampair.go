@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/framedb/framedb/internal/retry"
-	"github.com/framedb/framedb/internal/video"
+	"github.com/framedb/framedb/internal/cameras/video"
+	"github.com/framedb/framedb/internal/lib/retry"
 )
 
 const (

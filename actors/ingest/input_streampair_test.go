@@ -8,10 +8,9 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
-	"github.com/framedb/framedb/internal/testkit/videotest"
-	"github.com/framedb/framedb/internal/video"
+	"github.com/framedb/framedb/internal/cameras/video"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/videotest"
 )
 
 // pairFixture is a streamPair whose cameras note their latest failures.
@@ -62,7 +61,7 @@ func runCameras(t *testing.T, cameras ...*video.Camera) {
 }
 
 func TestStreamPairTriesWrongLoginOnlyInDecoder(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	server := videotest.NewCamera(t, videotest.Spec{Frames: 25}, "admin:right")
 	fx := newPairFixture(t, server.URL(), "admin:wrong")
@@ -79,7 +78,7 @@ func TestStreamPairTriesWrongLoginOnlyInDecoder(t *testing.T) {
 	<-asked
 	runCameras(t, fx.sub)
 
-	polltest.Until(t, "the decoder's login is refused", polltest.Holds(func() bool { return fx.says(fx.sub, video.CauseLogin) }))
+	testkit.Until(t, "the decoder's login is refused", testkit.Holds(func() bool { return fx.says(fx.sub, video.CauseLogin) }))
 	select {
 	case <-hasConnected:
 		t.Error("got a connection of the copier, want none while the login is refused")
@@ -91,7 +90,7 @@ func TestStreamPairTriesWrongLoginOnlyInDecoder(t *testing.T) {
 }
 
 func TestStreamPairStartsCopierOnceLoginIsAccepted(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	server := videotest.NewCamera(t, videotest.Spec{Frames: 25}, "admin:right")
 	fx := newPairFixture(t, server.URL(), "admin:right")
@@ -99,7 +98,7 @@ func TestStreamPairStartsCopierOnceLoginIsAccepted(t *testing.T) {
 	// The recording must not wait for a frame.
 	server.Frozen.Store(true)
 	runCameras(t, fx.sub, fx.main)
-	polltest.Until(t, "both streams are admitted", polltest.Holds(func() bool {
+	testkit.Until(t, "both streams are admitted", testkit.Holds(func() bool {
 		fx.streamPair.mu.Lock()
 		defer fx.streamPair.mu.Unlock()
 		return !fx.decoder.admittedAt.IsZero() && !fx.copier.admittedAt.IsZero()
@@ -131,7 +130,7 @@ func TestStreamPairExplainsRefusedSession(t *testing.T) {
 	fx := newPairFixture(t, server.URL(), "")
 
 	runCameras(t, fx.sub, fx.main)
-	polltest.Until(t, "the refused stream says why", polltest.Holds(func() bool {
+	testkit.Until(t, "the refused stream says why", testkit.Holds(func() bool {
 		return fx.says(fx.sub, "only one session") || fx.says(fx.main, "only one session")
 	}))
 }

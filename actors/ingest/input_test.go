@@ -19,7 +19,7 @@ import (
 
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // fetching runs a fetcher until the returned function is called.
@@ -77,7 +77,7 @@ func (fx *fixture) length(key string, want int64) {
 }
 
 func TestFetcherReportsStatus(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	fx := newFixture(t, nil)
 	dir := filepath.Join(t.TempDir(), "in")
@@ -219,7 +219,7 @@ func TestQueueInputReadsStream(t *testing.T) {
 }
 
 func TestDirInputWatchesDirectory(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	fx := newFixture(t, nil)
 	dir := t.TempDir()

@@ -17,8 +17,8 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/redistest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 )
 
 // childEnv tells a process of this test to take frames in until it is killed.
@@ -117,7 +117,7 @@ func (r *reader) readAll() {
 // TestIngestSurvivesKillAtAnyPoint kills the process in the middle of spool writes, drains
 // and batches: what was acknowledged as durable or master is read once.
 func TestIngestSurvivesKillAtAnyPoint(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	const restarts = 100
 	dir := t.TempDir()

@@ -12,8 +12,8 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/framewrite"
-	"github.com/framedb/framedb/internal/frames/redismaster"
+	"github.com/framedb/framedb/internal/memory/framewrite"
+	"github.com/framedb/framedb/internal/memory/redismaster"
 )
 
 // Limits of the writes to one cluster.

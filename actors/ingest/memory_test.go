@@ -6,10 +6,10 @@ import (
 	"log/slog"
 	"testing"
 
-	"github.com/framedb/framedb/actors/internal/job"
+	"github.com/framedb/framedb/actors/task"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 )
 
 // panicking is a log handler that panics.
@@ -28,7 +28,7 @@ func TestRedisDestinationUnblocksWritersAfterPanic(t *testing.T) {
 	lane := frames.Lane{Frames: []frames.LaneFrame{entryOf(1).laneFrame(&Target{})}}
 	other := &write{batch: lane, pairs: maxWritePairs, done: make(chan struct{})}
 	m.waiting = []*write{other}
-	if p := job.Catch(func() { m.Store(t.Context(), lane, frames.PutOptions{}) }); p == nil {
+	if p := task.Catch(func() { m.Store(t.Context(), lane, frames.PutOptions{}) }); p == nil {
 		t.Fatal("the panic does not reach the caller")
 	}
 	select {

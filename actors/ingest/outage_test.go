@@ -12,8 +12,8 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/redistest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 )
 
 func TestIngestSpoolsWhileDestinationIsDown(t *testing.T) {
@@ -371,7 +371,7 @@ func TestTagsAreIndependent(t *testing.T) {
 }
 
 func TestReplicatedLevelWaitsForReplica(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	fx := newFixture(t, func(c *Config) { c.ReplicaTimeout, c.SpillAfter = 5*time.Second, time.Hour })
 	pair := redistest.StartCluster(t, 2)

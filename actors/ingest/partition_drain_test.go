@@ -9,7 +9,7 @@ import (
 
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // recordedDestination lets a test answer each question about the recorder's room.
@@ -49,7 +49,7 @@ func (fx *fixture) record(settings Settings) *recordedDestination {
 // question waits until the drain asks for room, and returns for how many frames.
 func (fx *fixture) question(to *recordedDestination) (frames int) {
 	fx.t.Helper()
-	fx.eventually("the drain asks for room", polltest.Holds(func() bool {
+	fx.eventually("the drain asks for room", testkit.Holds(func() bool {
 		select {
 		case frames = <-to.asked:
 			return true
@@ -159,7 +159,7 @@ func TestDrainOfAnEmptySpoolAsksNoRecorder(t *testing.T) {
 	// Nobody answers, so a question would keep the partition from writing directly.
 	p := newPartition(fx.service, partitionKey{source: source, target: OfTag("rack-1")})
 	defer p.close()
-	ctx, cancel := context.WithTimeout(t.Context(), polltest.Timeout)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.PollTimeout)
 	defer cancel()
 
 	p.setTrouble(errors.New("the spool could not be opened"))

@@ -6,7 +6,7 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/text/shell"
+	"github.com/framedb/framedb/internal/lib/shell"
 )
 
 // absentStorer is a Destination that can take the frames of another persistent instance.

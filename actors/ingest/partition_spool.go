@@ -9,7 +9,7 @@ import (
 	"github.com/framedb/framedb/actors/ingest/spool"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/lib/retry"
 )
 
 // maxSpill bounds the bytes that are appended with one sync.

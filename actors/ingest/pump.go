@@ -10,7 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/images"
+	"github.com/framedb/framedb/internal/lib/images"
 )
 
 // FromStream ingests a stream of frames (see client/ingest) and passes every frame's
@@ -64,7 +64,7 @@ func (s *Service) framesOf(ctx context.Context, source wire.SourceID, r *bufio.R
 // readers pools the read buffers of streams.
 var readers = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, 64<<10) }}
 
-// FromImages is FromStream for concatenated pictures (see internal/images). It
+// FromImages is FromStream for concatenated pictures (see internal/lib/images). It
 // generates the frames' keys. A broken or unsupported picture yields a result with an
 // error, and the stream continues.
 func (s *Service) FromImages(ctx context.Context, source wire.SourceID, r io.Reader, level ingest.Level, onResult func(ingest.Result) error) error {

@@ -8,7 +8,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // dyingReader is the queue of a reader that gets no further than to its first acknowledgement.
@@ -46,7 +46,7 @@ func isAcknowledgement(command redis.Cmder) bool {
 }
 
 func TestQueueReaderCrashStoresEachElementOnce(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 
 	for kind, add := range queueKinds(t) {

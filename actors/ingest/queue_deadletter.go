@@ -9,8 +9,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/findings"
-	"github.com/framedb/framedb/internal/frames/redismaster"
+	"github.com/framedb/framedb/internal/lib/findings"
+	"github.com/framedb/framedb/internal/memory/redismaster"
 )
 
 // The limits of a queue's dead-letter list, which shares the cluster's memory with the frames.

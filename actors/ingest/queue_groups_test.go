@@ -12,7 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/lib/findings"
 )
 
 // queueFixture ingests the queue "q" under a clock that the test can advance.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/ingest"
-	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 )
 
 func TestDefaultLevelKeepsAFrameUntilAReplicaHasIt(t *testing.T) {

@@ -3,7 +3,7 @@ package ingest
 import (
 	"context"
 
-	"github.com/framedb/framedb/internal/images"
+	"github.com/framedb/framedb/internal/lib/images"
 )
 
 // scanMemory allocates the buffers of one images.Scanner from the budget.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/ingest"
-	"github.com/framedb/framedb/internal/images"
+	"github.com/framedb/framedb/internal/lib/images"
 )
 
 // The cut picture borrows memory beyond the budget, and the whole ones lie in its buffer.

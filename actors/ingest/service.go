@@ -16,7 +16,7 @@ import (
 	"github.com/framedb/framedb/actors/ingest/spool"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/agentparts"
-	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/lib/retry"
 )
 
 // Defaults of Config.

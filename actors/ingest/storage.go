@@ -8,7 +8,7 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/persistent/bodies"
 )
 
 // Storage stores frames in a persistent instance, one object per size, under the same key

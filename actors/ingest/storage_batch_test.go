@@ -12,10 +12,10 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/storage/bodies"
-	"github.com/framedb/framedb/internal/testkit/buckettest"
-	"github.com/framedb/framedb/internal/testkit/mysqltest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/persistent/bodies"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/buckettest"
+	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
 )
 
 type swapperFunc func([]bodies.SmallSwap) error
@@ -32,7 +32,7 @@ func laneOfSizes(prefix string, sizes ...int) (lane frames.Lane) {
 }
 
 func TestStorageCommitsFramesTogether(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	ctx, bucket := t.Context(), buckettest.New(t, mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0"))
 

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/framedb/framedb/actors/internal/job"
+	"github.com/framedb/framedb/actors/task"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/framewrite"
+	"github.com/framedb/framedb/internal/memory/framewrite"
 )
 
 // Each agent, and each of its starts, gives a frame with an ID another name. So a hidden object
@@ -33,7 +33,7 @@ func (s *Storage) withFirstNames(ctx context.Context, all []frames.LaneFrame) ([
 	defer fail(nil)
 
 	// The database commits concurrent small puts together.
-	var group job.Group
+	var group task.Group
 	group.SetLimit(parallelTokens)
 	for i, f := range all {
 		if f.Token == (frames.FrameToken{}) || f.Token == framewrite.NoToken() {

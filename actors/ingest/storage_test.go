@@ -10,9 +10,9 @@ import (
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/storage/sqlstore"
-	"github.com/framedb/framedb/internal/testkit/mysqltest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/persistent/sqlstore"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
 )
 
 // object is what is stored under a key.
@@ -43,7 +43,7 @@ func startStore(t *testing.T) (*mysqltest.Server, *objects.Store) {
 }
 
 func TestFramesGoToStorage(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	db, store := startStore(t)
 	fx := newFixture(t, nil)
@@ -102,7 +102,7 @@ func TestFramesGoToStorage(t *testing.T) {
 }
 
 func TestStorageRecognizesARetryAfterARestart(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	_, store := startStore(t)
 	fx := newFixture(t, nil)

@@ -13,10 +13,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/framedb/framedb/actors/internal/job"
+	"github.com/framedb/framedb/actors/task"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/lib/retry"
 )
 
 // Frames is the part of a cluster's data path that the service uses. Each call goes to the
@@ -133,7 +133,7 @@ func (s *Service) Run(ctx context.Context) error {
 	for _, l := range s.loops() {
 		loops = append(loops, func(ctx context.Context) { s.repeat(ctx, l) })
 	}
-	job.Run(ctx, loops...)
+	task.Run(ctx, loops...)
 	return ctx.Err()
 }
 

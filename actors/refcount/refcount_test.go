@@ -14,15 +14,13 @@ import (
 	"github.com/framedb/framedb/actors/refcount"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/leaktest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/redistest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 )
 
 func TestMain(m *testing.M) {
 	redis.SetLogger(quietLogger{}) // go-redis logs every failed dial
-	leaktest.Main(m)
+	testkit.RunAndCheckLeaks(m)
 }
 
 type quietLogger struct{}
@@ -103,7 +101,7 @@ func (fx fixture) put(n int, count string, sizes ...string) {
 func (fx fixture) expectCounts(desc string, want map[int]string) {
 	fx.t.Helper()
 	rdb := fx.Master().Client()
-	polltest.Until(fx.t, desc, func() error {
+	testkit.Until(fx.t, desc, func() error {
 		keys, err := rdb.Keys(context.Background(), "*cam-1[?]*").Result()
 		if err != nil {
 			return err
@@ -131,7 +129,7 @@ func sources() map[wire.SourceID]frames.SourceRule {
 }
 
 func TestServiceProcessesAllPendingWork(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	fx := fixture{redistest.StartCluster(t, 1), t}
 	rdb, old := fx.Master().Client(), fx.plainClient()
@@ -151,7 +149,7 @@ func TestServiceProcessesAllPendingWork(t *testing.T) {
 	reg := prometheus.NewRegistry()
 	stop := fx.run(reg, sources)
 	fx.expectCounts("all is done", map[int]string{1: "1", 4: "1", 6: "7"})
-	polltest.Until(t, "the metrics tell", func() error {
+	testkit.Until(t, "the metrics tell", func() error {
 		return diff(metricsOf(t, reg), map[string]float64{
 			"decrements_total queue": 2, "missing_total queue": 0, "frames_ended_total queue": 1, "poison_total del_queue": 1, "poison_total framedb:decr": 1,
 			"leases_lapsed_total": 1, "lease_frames_given_back_total": 1, "leaks_found_total spent": 1,
@@ -209,7 +207,7 @@ func TestRetentionFollowsSource(t *testing.T) {
 		return map[wire.SourceID]frames.SourceRule{"cam-1": {Keep: frames.Retention{Frames: 3}}}
 	})
 	fx.expectCounts("the newest three", map[int]string{17: "5", 18: "5", 19: "5"})
-	polltest.Until(t, "the metrics tell", func() error {
+	testkit.Until(t, "the metrics tell", func() error {
 		return diff(metricsOf(t, reg), map[string]float64{
 			"retention_frames_total cam-1": 17, "retention_bytes_total cam-1": 17 * 4, "source_frames cam-1": 3, "source_bytes cam-1": 12,
 		})
@@ -219,7 +217,7 @@ func TestRetentionFollowsSource(t *testing.T) {
 // Two agents both act as the owner while producers push, and one of them restarts
 // repeatedly.
 func TestConcurrentOwnersCountOnce(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	fx := fixture{redistest.StartCluster(t, 1), t}
 	rdb, old := fx.Master().Client(), fx.plainClient()
@@ -252,7 +250,7 @@ func TestConcurrentOwnersCountOnce(t *testing.T) {
 }
 
 func TestServiceFollowsFailover(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	fx := fixture{redistest.StartCluster(t, 3), t}
 	reg := prometheus.NewRegistry()
@@ -266,7 +264,7 @@ func TestServiceFollowsFailover(t *testing.T) {
 	fx.expectCounts("one use is gone", map[int]string{1: "8"})
 	former := fx.Master()
 	rdb := former.Client()
-	polltest.Until(t, "both replicas have the decrement", func() error {
+	testkit.Until(t, "both replicas have the decrement", func() error {
 		pipe := rdb.Pipeline()
 		pipe.Incr(t.Context(), "marker") // WAIT covers only the writes of its own connection
 		replicas := pipe.Do(t.Context(), "WAIT", 2, 1000)
@@ -276,7 +274,7 @@ func TestServiceFollowsFailover(t *testing.T) {
 		return nil
 	})
 	former.Kill()
-	polltest.Until(t, "another master", func() error {
+	testkit.Until(t, "another master", func() error {
 		if fx.Master() == former {
 			return errors.New("not yet")
 		}
@@ -291,7 +289,7 @@ func TestMetricsConflictIsReportedImmediately(t *testing.T) {
 	fx := fixture{redistest.StartCluster(t, 1), t}
 	reg := prometheus.NewRegistry()
 	stop := fx.run(reg, nil)
-	polltest.Until(t, "it runs", func() error {
+	testkit.Until(t, "it runs", func() error {
 		if len(metricsOf(t, reg)) == 0 {
 			return errors.New("no metrics")
 		}

@@ -3,7 +3,7 @@ package refcount
 import (
 	"encoding/json"
 
-	"github.com/framedb/framedb/internal/frames/metadata"
+	"github.com/framedb/framedb/internal/memory/metadata"
 )
 
 // Sizes returns the sizes listed in a mapping's metadata. It skips invalid entries, which

@@ -9,9 +9,9 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/redis/go-redis/v9"
 
-	"github.com/framedb/framedb/actors/internal/job"
+	"github.com/framedb/framedb/actors/task"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/lib/retry"
 )
 
 // Pauses between attempts to send.
@@ -66,7 +66,7 @@ type Publisher struct {
 	cfg    Config
 	sender sender
 
-	jobs    *job.Jobs
+	jobs    *task.Jobs
 	master  wire.Endpoint // zero until it is known
 	running bool
 	rerun   bool
@@ -104,7 +104,7 @@ func (p *Publisher) Receive(c actor.Context) {
 }
 
 func (p *Publisher) start(c actor.Context) {
-	p.jobs = job.Start(p.cfg.Context, c, p.cfg.Jobs)
+	p.jobs = task.Start(p.cfg.Context, c, p.cfg.Jobs)
 	root, self := c.ActorSystem().Root, c.Self()
 	p.cfg.Outbox.OnWork(func() { root.Send(self, work{}) })
 }

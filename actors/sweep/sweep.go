@@ -11,10 +11,10 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/framedb/framedb/actors/internal/job"
+	"github.com/framedb/framedb/actors/task"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/lib/retry"
 )
 
 const (
@@ -66,7 +66,7 @@ func (sweepDone) IgnoreDeadLetterLogging() {}
 // sweeps are harmless.
 type Sweeper struct {
 	cfg   Config
-	jobs  *job.Jobs
+	jobs  *task.Jobs
 	timer *time.Timer
 
 	// Only the running sweep uses these fields.
@@ -82,7 +82,7 @@ func (s *Sweeper) Receive(c actor.Context) {
 	s.jobs.Receive(c)
 	switch msg := c.Message().(type) {
 	case *actor.Started:
-		s.jobs = job.Start(s.cfg.Context, c, s.cfg.Jobs)
+		s.jobs = task.Start(s.cfg.Context, c, s.cfg.Jobs)
 		s.schedule(c, rand.N(min(s.cfg.Every, maxFirstDelay)+1))
 	case *actor.Stopping, *actor.Restarting:
 		s.timer.Stop()

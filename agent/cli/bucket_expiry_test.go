@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/framedb/framedb/agent/cli/internal/command"
+	"github.com/framedb/framedb/agent/cli/command"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
 )
 
 // wantRules compares the rules of all instances.

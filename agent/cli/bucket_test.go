@@ -7,16 +7,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/framedb/framedb/agent/cli/internal/clitest"
-	"github.com/framedb/framedb/agent/cli/internal/command"
+	"github.com/framedb/framedb/agent/cli/clitest"
+	"github.com/framedb/framedb/agent/cli/command"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/findings"
-	"github.com/framedb/framedb/internal/testkit/apitest"
-	"github.com/framedb/framedb/internal/testkit/mysqltest"
-	"github.com/framedb/framedb/internal/testkit/noisetest"
-	"github.com/framedb/framedb/internal/testkit/redistest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/lib/findings"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/apitest"
+	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -282,14 +281,14 @@ func TestBucketKeepsItsDatabaseAtOtherAddresses(t *testing.T) {
 }
 
 func TestObjectCommandsTakeABucket(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	fx := newBucketFixture(t)
 	server := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0")
 	fx.Bucket("corpus", server)
 	fx.Persistent("plain", server)
 	fx.Cluster("mem", redistest.StartCluster(t, 1))
 
-	dir, data := t.TempDir(), noisetest.Bytes("a", 200<<10)
+	dir, data := t.TempDir(), testkit.Noise("a", 200<<10)
 	fx.run("object put corpus/a.bin "+clitest.Write(t, filepath.Join(dir, "in"), data), 0)
 	fx.run("object cp corpus/a.bin plain/b.bin", 0)
 	fx.run("object cp plain/b.bin corpus/c.bin", 0)

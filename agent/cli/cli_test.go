@@ -4,22 +4,18 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"io"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/framedb/framedb/agent/cli/internal/clitest"
-	"github.com/framedb/framedb/agent/cli/internal/command"
+	"github.com/framedb/framedb/agent/cli/clitest"
+	"github.com/framedb/framedb/agent/cli/command"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
-
-var update = flag.Bool("update", false, "write testdata/*.golden anew")
 
 // TestTranscript compares what every command prints with testdata/transcript.golden,
 // which reads like a terminal.
@@ -97,36 +93,7 @@ func TestTranscript(t *testing.T) {
 		}
 		b.WriteByte('\n')
 	}
-	golden := filepath.Join("testdata", "transcript.golden")
-	if *update {
-		if err := os.WriteFile(golden, []byte(b.String()), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want, err := os.ReadFile(golden)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got := b.String(); got != string(want) {
-		t.Errorf("first difference: %s\nrun go test ./agent/cli -update and look at the change", firstDifference(got, string(want)))
-	}
-}
-
-func firstDifference(got, want string) string {
-	g, w := strings.Split(got, "\n"), strings.Split(want, "\n")
-	for i := range g {
-		if i >= len(w) || g[i] != w[i] {
-			return fmt.Sprintf("line %d\n got %q\nwant %q", i+1, g[i], lineAt(w, i))
-		}
-	}
-	return "the end is missing"
-}
-
-func lineAt(lines []string, i int) string {
-	if i < len(lines) {
-		return lines[i]
-	}
-	return ""
+	testkit.CheckGolden(t, "testdata/transcript.golden", b.String())
 }
 
 func TestExitCodesFollowTheFailure(t *testing.T) {

@@ -4,9 +4,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/framedb/framedb/agent/cli/internal/clitest"
+	"github.com/framedb/framedb/agent/cli/clitest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/lib/findings"
 )
 
 func TestTablesShowNoStaleHealthOfADeadOwner(t *testing.T) {

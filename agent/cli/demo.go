@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/framedb/framedb/agent/cli/internal/command"
-	"github.com/framedb/framedb/agent/demo"
+	"github.com/framedb/framedb/agent/cli/command"
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/cameras/demo"
 )
 
 func demoCommand(a *command.App) *cobra.Command {

@@ -5,10 +5,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/framedb/framedb/agent/cli/internal/clitest"
+	"github.com/framedb/framedb/agent/cli/clitest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
-	"github.com/framedb/framedb/internal/video/recording"
+	"github.com/framedb/framedb/internal/cameras/recording"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 func TestStatusFoldsFindingsOfOneKind(t *testing.T) {
@@ -43,7 +43,7 @@ func TestStatusFoldsFindingsOfOneKind(t *testing.T) {
 }
 
 func TestGroupListSumsUpManySources(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	list := wire.GroupList{Unread: []wire.UnreadSource{{Source: "door"}}}
 	for i := range 30 {

@@ -10,14 +10,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/framedb/framedb/agent/cli/internal/command"
+	"github.com/framedb/framedb/agent/cli/command"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/testkit/apitest"
-	"github.com/framedb/framedb/internal/testkit/mysqltest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/apitest"
+	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
 )
 
 // jobFixture runs commands against the real API.
@@ -98,7 +97,7 @@ func (fx jobFixture) awaitGone(file string) {
 	}
 
 	for _, pid := range strings.Fields(string(pids)) {
-		polltest.Until(fx.T, "the end of process "+pid, polltest.Holds(func() bool {
+		testkit.Until(fx.T, "the end of process "+pid, testkit.Holds(func() bool {
 			stat, err := os.ReadFile("/proc/" + pid + "/stat")
 			return err != nil || strings.Contains(string(stat), ") Z")
 		}))
@@ -106,7 +105,7 @@ func (fx jobFixture) awaitGone(file string) {
 }
 
 func TestJobCommands(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	shared := newJobFixture(t, func(*httpapi.Config) {})
 
@@ -238,7 +237,7 @@ func testJobInterrupt(fx jobFixture) {
 		ended <- out
 	}()
 
-	polltest.Until(fx.T, "the command is at work", polltest.Holds(func() bool {
+	testkit.Until(fx.T, "the command is at work", testkit.Holds(func() bool {
 		written, _ := os.ReadFile(pids)
 		status, _ := fx.execute(ctx, "job status corpus stop")
 		return len(written) > 0 && regexp.MustCompile(`IN WORK.*\nstop/a +n1 +\d+`).MatchString(status)
@@ -275,7 +274,7 @@ func testJobChanges(fx jobFixture) {
 }
 
 func TestJobResultsOfASetNameTheirBuckets(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	fx := newJobFixture(t, func(*httpapi.Config) {})
 	for _, id := range []wire.FrameDBID{"site-a", "site-b"} {

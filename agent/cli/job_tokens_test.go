@@ -8,14 +8,14 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/testkit/mysqltest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
-	"github.com/framedb/framedb/internal/video/recording"
+	"github.com/framedb/framedb/internal/cameras/recording"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
 func TestJobCommandsAreBoundByNarrowTokens(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	folder := t.TempDir()
 	write := func(name, text string) string {
 		path := filepath.Join(folder, name)

@@ -5,9 +5,9 @@ import (
 	"os"
 	"testing"
 
-	"github.com/framedb/framedb/agent/cli/internal/clitest"
-	"github.com/framedb/framedb/agent/cli/internal/command"
-	"github.com/framedb/framedb/internal/testkit/leaktest"
+	"github.com/framedb/framedb/agent/cli/clitest"
+	"github.com/framedb/framedb/agent/cli/command"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // envAsCommand makes the test binary act as the command line.
@@ -17,7 +17,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv(envAsCommand) != "" {
 		os.Exit(Execute(context.Background(), newRoot(&command.App{Program: "framedb", Terminal: command.IsTerminal}, "v1")))
 	}
-	leaktest.Main(m)
+	testkit.RunAndCheckLeaks(m)
 }
 
 func newFakeAPI(t *testing.T) *clitest.API { return clitest.NewAPI(t, addCommands) }

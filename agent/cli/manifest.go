@@ -10,12 +10,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/framedb/framedb/agent/cli/internal/command"
-	"github.com/framedb/framedb/agent/cli/internal/storage"
+	"github.com/framedb/framedb/agent/cli/command"
+	"github.com/framedb/framedb/agent/cli/manifest"
+	"github.com/framedb/framedb/agent/cli/storage"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/fleet/manifest"
-	"github.com/framedb/framedb/internal/text/yamlfile"
+	"github.com/framedb/framedb/internal/lib/yamlfile"
 )
 
 func exportCommand(a *command.App) *cobra.Command {

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
 )
 
 func TestObjectFoldersAreListedAndSummed(t *testing.T) {

@@ -18,17 +18,16 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/framedb/framedb/agent/cli/internal/clitest"
-	"github.com/framedb/framedb/agent/cli/internal/command"
-	"github.com/framedb/framedb/agent/cli/internal/storage"
+	"github.com/framedb/framedb/agent/cli/clitest"
+	"github.com/framedb/framedb/agent/cli/command"
+	"github.com/framedb/framedb/agent/cli/storage"
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/internal/storage/objectdir"
-	"github.com/framedb/framedb/internal/storage/reststore"
-	"github.com/framedb/framedb/internal/testkit/apitest"
-	"github.com/framedb/framedb/internal/testkit/mysqltest"
-	"github.com/framedb/framedb/internal/testkit/noisetest"
-	"github.com/framedb/framedb/internal/testkit/redistest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/lib/objectdir"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/apitest"
+	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
+	"github.com/framedb/framedb/internal/transfer/reststore"
 )
 
 // objectFixture runs object commands against real databases.
@@ -109,10 +108,10 @@ func read(t *testing.T, file string) []byte {
 	return data
 }
 
-func randomBytes(seed byte, n int) []byte { return noisetest.Bytes(fmt.Sprint(seed), n) }
+func randomBytes(seed byte, n int) []byte { return testkit.Noise(fmt.Sprint(seed), n) }
 
 func TestObjectCommandsTransferSingleObject(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	onObjects(t, func(t *testing.T, s objectFixture) {
 		dir := t.TempDir()
@@ -180,7 +179,7 @@ func TestObjectCommandsTransferSingleObject(t *testing.T) {
 }
 
 func TestObjectCommandsTransferDirectories(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	onObjects(t, func(t *testing.T, s objectFixture) {
 		dir, back := filepath.Join(t.TempDir(), "in"), filepath.Join(t.TempDir(), "out")
@@ -250,7 +249,7 @@ func TestObjectCommandsTransferDirectories(t *testing.T) {
 
 // Long transfers show their progress.
 func TestObjectListPrintsTheFirstKeys(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a := apitest.StartRemote(t)
 	a.Cluster("mem", redistest.StartCluster(t, 1))
@@ -296,7 +295,7 @@ func TestObjectListPrintsTheFirstKeys(t *testing.T) {
 }
 
 func TestObjectTransfersShowProgress(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	onObjects(t, func(t *testing.T, s objectFixture) {
 		s.bars = true
@@ -317,7 +316,7 @@ func TestObjectTransfersShowProgress(t *testing.T) {
 
 // An interrupted get resumes, but only if the object is unchanged.
 func TestObjectGetResumes(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a := apitest.StartRemote(t)
 	a.Persistent("corpus", mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0"))

@@ -11,10 +11,10 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/framedb/framedb/agent/cli/internal/command"
+	"github.com/framedb/framedb/agent/cli/command"
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/internal/testkit/apitest"
-	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/test/testkit/apitest"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 )
 
 // inMemory returns a fixture whose commands reach the cluster mem through the agent.

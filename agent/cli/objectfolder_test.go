@@ -13,14 +13,14 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/framedb/framedb/agent/cli/internal/clitest"
-	"github.com/framedb/framedb/internal/testkit/apitest"
-	"github.com/framedb/framedb/internal/testkit/redistest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/agent/cli/clitest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/apitest"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 )
 
 func TestObjectFoldersAreSynchronized(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a, cluster := apitest.StartRemote(t), redistest.StartCluster(t, 1)
 	a.Cluster("hot", cluster)

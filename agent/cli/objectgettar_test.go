@@ -13,10 +13,10 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/framedb/framedb/agent/cli/internal/clitest"
-	"github.com/framedb/framedb/internal/testkit/apitest"
-	"github.com/framedb/framedb/internal/testkit/redistest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/agent/cli/clitest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/apitest"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 )
 
 // tarProxy stands before an agent, counts the downloads, and lets a test change the first tar.
@@ -62,7 +62,7 @@ func (p *tarProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func TestObjectGetReadsAFolderFromTars(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a, cluster := apitest.StartRemote(t), redistest.StartCluster(t, 1)
 	a.Cluster("hot", cluster)

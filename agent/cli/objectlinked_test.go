@@ -7,14 +7,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/framedb/framedb/agent/cli/internal/clitest"
-	"github.com/framedb/framedb/agent/cli/internal/command"
-	"github.com/framedb/framedb/agent/cli/internal/storage"
+	"github.com/framedb/framedb/agent/cli/clitest"
+	"github.com/framedb/framedb/agent/cli/command"
+	"github.com/framedb/framedb/agent/cli/storage"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/linktest"
-	"github.com/framedb/framedb/internal/testkit/mysqltest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/linktest"
+	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -27,7 +27,7 @@ type linkedFixture struct {
 }
 
 func TestCommandsTakeLinkedFiles(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	fx := linkedFixture{bucketFixture: newBucketFixture(t), origin: linktest.NewOrigin(t)}
 	fx.files = map[string]string{
 		"empty": "", "large.bin": string(randomBytes(1, 300<<10)), "a b/caf\u00e9.txt": "composed", "a b/cafe\u0301.txt": "decomposed",

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/framedb/framedb/agent/cli/internal/clitest"
-	"github.com/framedb/framedb/agent/cli/internal/command"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/agent/cli/clitest"
+	"github.com/framedb/framedb/agent/cli/command"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // fails runs a command that must end with this code and message.
@@ -20,7 +20,7 @@ func (s objectFixture) fails(code int, message string, args ...string) {
 }
 
 func TestObjectCopyTakesLocalPaths(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	onObjects(t, func(t *testing.T, s objectFixture) {
 		const content = "\x00\x1b\xff"
@@ -57,7 +57,7 @@ func TestObjectCopyTakesLocalPaths(t *testing.T) {
 }
 
 func TestObjectChangesFailWithoutTheirReplicas(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	onObjects(t, func(t *testing.T, s objectFixture) {
 		dir := t.TempDir()

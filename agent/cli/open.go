@@ -15,11 +15,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/framedb/framedb/agent/cli/internal/command"
+	"github.com/framedb/framedb/agent/cli/command"
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/personal"
-	"github.com/framedb/framedb/internal/text/agentaddr"
+	"github.com/framedb/framedb/internal/lib/agentaddr"
+	"github.com/framedb/framedb/internal/lib/personal"
 )
 
 func openCommand(a *command.App) *cobra.Command {

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/framedb/framedb/agent/cli/internal/clitest"
+	"github.com/framedb/framedb/agent/cli/clitest"
 	"github.com/framedb/framedb/client/wire"
 )
 

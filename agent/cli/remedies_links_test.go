@@ -5,10 +5,10 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/framedb/framedb/agent/cli/internal/clitest"
-	"github.com/framedb/framedb/agent/cli/internal/command"
+	"github.com/framedb/framedb/agent/cli/clitest"
+	"github.com/framedb/framedb/agent/cli/command"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/remedytest"
+	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -52,7 +52,7 @@ func testRemedyOfAReplacedOrigin(fx remedyFixture) {
 
 	if fx.hasTokens {
 		fx.useToken("writer")
-		fx.output(command.ExitFailed, remedytest.Args(fx.T, refusal, "framedb bucket scan")...)
+		fx.output(command.ExitFailed, testkit.RemedyArgs(fx.T, refusal, "framedb bucket scan")...)
 		fx.useToken("admin")
 	}
 

@@ -5,13 +5,12 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/framedb/framedb/agent/cli/internal/clitest"
-	"github.com/framedb/framedb/agent/cli/internal/command"
+	"github.com/framedb/framedb/agent/cli/clitest"
+	"github.com/framedb/framedb/agent/cli/command"
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/testkit/remedytest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -23,7 +22,7 @@ type remedyFixture struct {
 }
 
 func TestRemediesRunAsPrinted(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	for name, hasTokens := range map[string]bool{"without tokens": false, "with tokens": true} {
 		t.Run(name, func(t *testing.T) {
 			fx := newRemedyFixture(t, hasTokens)
@@ -95,13 +94,13 @@ func (fx remedyFixture) output(code int, args ...string) string {
 // follow runs the remedy in a text, which must succeed.
 func (fx remedyFixture) follow(text, start string, fill ...string) string {
 	fx.Helper()
-	return fx.output(command.ExitOK, remedytest.Args(fx.T, text, start, fill...)...)
+	return fx.output(command.ExitOK, testkit.RemedyArgs(fx.T, text, start, fill...)...)
 }
 
 // begin runs a remedy that would wait for an owner's work, which this API never does.
 func (fx remedyFixture) begin(text, start string, fill ...string) {
 	fx.Helper()
-	fx.output(command.ExitUnavailable, append(remedytest.Args(fx.T, text, start, fill...), "--wait", "1ms")...)
+	fx.output(command.ExitUnavailable, append(testkit.RemedyArgs(fx.T, text, start, fill...), "--wait", "1ms")...)
 }
 
 func (fx remedyFixture) status() string { return fx.output(command.ExitOK, "status", "--all") }

@@ -7,11 +7,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/framedb/framedb/agent/cli/internal/cameras"
-	"github.com/framedb/framedb/agent/cli/internal/clusters"
-	"github.com/framedb/framedb/agent/cli/internal/command"
-	"github.com/framedb/framedb/agent/cli/internal/jobs"
-	"github.com/framedb/framedb/agent/cli/internal/storage"
+	"github.com/framedb/framedb/agent/cli/clusters"
+	"github.com/framedb/framedb/agent/cli/command"
+	"github.com/framedb/framedb/agent/cli/storage"
+	cameracli "github.com/framedb/framedb/internal/cameras/cli"
+	jobcli "github.com/framedb/framedb/internal/jobs/cli"
 )
 
 // NewRoot builds the command tree, without the agent's own command.
@@ -27,8 +27,8 @@ func newRoot(a *command.App, version string) *cobra.Command {
 func addCommands(a *command.App, root *cobra.Command) {
 	clusters.AddCommands(a, root)
 	storage.AddCommands(a, root)
-	cameras.AddCommands(a, root)
-	jobs.AddCommands(a, root)
+	cameracli.AddCommands(a, root)
+	jobcli.AddCommands(a, root)
 	addTokenCommands(a, root)
 	root.AddCommand(statusCommand(a), exportCommand(a), applyCommand(a), demoCommand(a), openCommand(a), versionCommand())
 }

@@ -8,10 +8,10 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/internal/frames/groupstore"
-	"github.com/framedb/framedb/internal/testkit/picturetest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/runtest"
+	"github.com/framedb/framedb/internal/memory/groupstore"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/picturetest"
+	"github.com/framedb/framedb/internal/test/testkit/runtest"
 )
 
 // resumeAfterDeletion loses an object, and continues when that is back.
@@ -67,7 +67,7 @@ func resumeRemembersFailures(a runtest.Archive, _, long []byte) {
 	}
 	f := a.TakeOne(c)
 	a.Must(f.NackAfter(a.T.Context(), 0))
-	polltest.Until(a.T, "the progress is noted", polltest.Holds(func() bool {
+	testkit.Until(a.T, "the progress is noted", testkit.Holds(func() bool {
 		text, _ := os.ReadFile(dir + "/progress.json")
 		return bytes.Contains(text, []byte(" begun 5 "))
 	}))

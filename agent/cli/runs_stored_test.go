@@ -9,14 +9,14 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/picturetest"
-	"github.com/framedb/framedb/internal/testkit/runtest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
-	"github.com/framedb/framedb/internal/testkit/videotest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/picturetest"
+	"github.com/framedb/framedb/internal/test/testkit/runtest"
+	"github.com/framedb/framedb/internal/test/testkit/videotest"
 )
 
 func TestIngestTakesStoredVideos(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	agent := runtest.StartAgent(t)
 

@@ -14,10 +14,10 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/agenttest"
-	"github.com/framedb/framedb/internal/testkit/runtest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
-	"github.com/framedb/framedb/internal/testkit/videotest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/agenttest"
+	"github.com/framedb/framedb/internal/test/testkit/runtest"
+	"github.com/framedb/framedb/internal/test/testkit/videotest"
 )
 
 // command runs a command line in the background. SOURCE stands for the fixture's source. wait checks
@@ -45,7 +45,7 @@ func command(fx *runtest.Fixture, line string, code int, words ...string) (wait 
 }
 
 func TestVideoRunsDeliverEveryFrameOrReportFailure(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	runtest.StartAgent(t, "c2").RunAll(t, map[string]func(*runtest.Fixture){
 		"Pauses":    groupListShowsEnd,
@@ -178,7 +178,7 @@ func consumeWarnsOfDrops(fx *runtest.Fixture) {
 }
 
 func TestRunsCoverStages(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	runtest.StartAgent(t).RunAll(t, map[string]func(*runtest.Fixture){
 		"Shell": runThroughShellStage,
@@ -200,7 +200,7 @@ func runThroughShellStage(fx *runtest.Fixture) {
 }
 
 func TestFailedFileIsExplained(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	fx := runtest.StartAgent(t).Fixture(t)
 	folder := runtest.Folder(t, map[string][]byte{"a.txt": []byte("bad"), "b.txt": []byte("good")})

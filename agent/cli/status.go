@@ -8,11 +8,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/framedb/framedb/agent/cli/internal/clusters"
-	"github.com/framedb/framedb/agent/cli/internal/command"
-	"github.com/framedb/framedb/agent/cli/internal/storage"
+	"github.com/framedb/framedb/agent/cli/clusters"
+	"github.com/framedb/framedb/agent/cli/command"
+	"github.com/framedb/framedb/agent/cli/storage"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/lib/findings"
 )
 
 // statusRows is how many rows of a kind fit on the status screen.

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/framedb/framedb/agent/cli/internal/command"
-	"github.com/framedb/framedb/agent/cli/internal/jobs"
+	"github.com/framedb/framedb/agent/cli/command"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/findings"
+	jobcli "github.com/framedb/framedb/internal/jobs/cli"
+	"github.com/framedb/framedb/internal/lib/findings"
 )
 
 // statusJobsWait bounds how long `status` waits for the jobs, whose counts cost a listing of their folders.
@@ -47,7 +47,7 @@ func printStatusJobs(s *command.Session, counted statusJobs) {
 		fmt.Fprintln(s.Out, s.Advice("\nthe jobs take longer to count; see framedb job list"))
 	case len(counted.list) > 0:
 		fmt.Fprintln(s.Out)
-		jobs.JobTable(s, worstFirst(counted.list, jobUrgency)...)
+		jobcli.JobTable(s, worstFirst(counted.list, jobUrgency)...)
 		noteMore(s, len(counted.list), "framedb job list")
 	}
 

@@ -7,10 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/framedb/framedb/agent/cli/internal/clitest"
+	"github.com/framedb/framedb/agent/cli/clitest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 func newFakeAPIWithBucket(t *testing.T) *clitest.API {
@@ -36,7 +35,7 @@ func TestStatusShowsJobsAndThoseWithFailuresFirst(t *testing.T) {
 	f := newFakeAPIWithBucket(t)
 	f.Answer("GET /v1/jobs", all)
 
-	got := clitest.Fixture{API: f, JobsWait: polltest.Timeout}.Run(t, "status").Stdout
+	got := clitest.Fixture{API: f, JobsWait: testkit.PollTimeout}.Run(t, "status").Stdout
 	want := regexp.MustCompile(`STATE\ncorpus +job24 .* finished with failures\ncorpus +job0 .* finished\n(?s:.*)and 5 more; see framedb job list`)
 	if !want.MatchString(got) {
 		t.Errorf("got\n%s\nwant a match for %s", got, want)
@@ -51,7 +50,7 @@ func TestStatusCountsTheRowsOfAJob(t *testing.T) {
 	f := newFakeAPIWithBucket(t)
 	f.Answer("GET /v1/jobs", wire.Jobs{Jobs: []wire.Job{job}})
 
-	got := clitest.Fixture{API: f, JobsWait: polltest.Timeout}.Run(t, "status").Stdout
+	got := clitest.Fixture{API: f, JobsWait: testkit.PollTimeout}.Run(t, "status").Stdout
 	if want := "running; 120 of about 500 rows, 2 failed, 30s left"; !strings.Contains(got, want) {
 		t.Errorf("got\n%s\nwant %q", got, want)
 	}
@@ -69,7 +68,7 @@ func TestStatusCountsNoJobsForAMonitor(t *testing.T) {
 }
 
 func TestStatusDoesNotWaitForJobs(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	f := newFakeAPIWithBucket(t)
 	f.On("GET /v1/jobs", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
@@ -91,7 +90,7 @@ func TestStatusKeepsJobsThatNeedAttention(t *testing.T) {
 		f := newFakeAPIWithBucket(t)
 		f.Answer("GET /v1/jobs", wire.Jobs{Jobs: append(finished, job)})
 
-		got := clitest.Fixture{API: f, JobsWait: polltest.Timeout}.Run(t, "status").Stdout
+		got := clitest.Fixture{API: f, JobsWait: testkit.PollTimeout}.Run(t, "status").Stdout
 		if !strings.Contains(got, want) {
 			t.Errorf("got\n%s\nwant a job with %q", got, want)
 		}
@@ -103,7 +102,7 @@ func TestStatusNamesBucketsWhoseJobsAreMissing(t *testing.T) {
 	f := newFakeAPIWithBucket(t)
 	f.Answer("GET /v1/jobs", wire.Jobs{Unreachable: []wire.FrameDBID{"corpus"}})
 
-	got := clitest.Fixture{API: f, JobsWait: polltest.Timeout}.Run(t, "status").Stdout
+	got := clitest.Fixture{API: f, JobsWait: testkit.PollTimeout}.Run(t, "status").Stdout
 	if want := "the jobs of corpus cannot be counted; see framedb job list corpus"; !strings.Contains(got, want) {
 		t.Errorf("got\n%s\nwant %q", got, want)
 	}
@@ -121,7 +120,7 @@ func TestStatusShowsJobsOfADegradedBucketThatAnswers(t *testing.T) {
 	f.Answer("GET /v1/status", st)
 	f.Answer("GET /v1/jobs", wire.Jobs{Jobs: []wire.Job{{Bucket: "corpus", Name: "words"}}})
 
-	got := clitest.Fixture{API: f, JobsWait: polltest.Timeout}.Run(t, "status").Stdout
+	got := clitest.Fixture{API: f, JobsWait: testkit.PollTimeout}.Run(t, "status").Stdout
 	if !strings.Contains(got, "words") {
 		t.Errorf("got\n%s\nwant the job words", got)
 	}

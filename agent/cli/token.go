@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/framedb/framedb/agent/cli/internal/command"
+	"github.com/framedb/framedb/agent/cli/command"
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/text/textfile"
+	"github.com/framedb/framedb/internal/lib/textfile"
 )
 
 func addTokenCommands(a *command.App, root *cobra.Command) {

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/framekeys"
+	"github.com/framedb/framedb/internal/memory/framekeys"
 )
 
 // CheckDecrement validates one decrement.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/framekeys"
+	"github.com/framedb/framedb/internal/memory/framekeys"
 )
 
 func TestSizeNamesRoundTripThroughKeys(t *testing.T) {

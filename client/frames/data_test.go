@@ -14,9 +14,8 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/noisetest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 )
 
 // A call must allocate little. The test is not parallel because it counts the allocations
@@ -51,7 +50,7 @@ func TestGetReturnsStoredDataAndReportsMissing(t *testing.T) {
 	// Cover all boundaries: buffer classes, small and large values, the read buffer, and the
 	// key limit of one MGET.
 	for i, size := range []int{0, 1, 511, 512, 513, 1 << 10, 8<<10 - 1, 8 << 10, 16<<10 - 1, 16 << 10, 64<<10 - 2, 64 << 10, 1 << 20, 1<<20 + 1, 6 << 20} {
-		value := noisetest.Bytes(fmt.Sprint(i), size)
+		value := testkit.Noise(fmt.Sprint(i), size)
 		for n := range 6 {
 			key := fmt.Sprintf("k%d-%d", i, n)
 			pairs = append(pairs, frames.Pair{Key: key, Value: value})
@@ -326,7 +325,7 @@ func TestCallToHungMasterEndsWithContext(t *testing.T) {
 	result := make(chan error, 1)
 	go func() { result <- c.Put(ctx, []frames.Pair{{Key: "k"}}, frames.PutOptions{}) }()
 	blocked := regexp.MustCompile(`flags=\w*b.* cmd=mset`)
-	polltest.Until(t, "Redis has received the write", func() error {
+	testkit.Until(t, "Redis has received the write", func() error {
 		return errIf(!blocked.MatchString(rdb.ClientList(t.Context()).Val()), "no blocked MSET")
 	})
 	cancel()

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/redismaster"
-	"github.com/framedb/framedb/internal/replication/replicawait"
+	"github.com/framedb/framedb/internal/memory/redismaster"
+	"github.com/framedb/framedb/internal/memory/replicawait"
 )
 
 // maxAnswer bounds the reply to one batch, at 20 bytes per count.

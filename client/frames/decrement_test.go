@@ -15,9 +15,8 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/redistest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 )
 
 func key(n int) wire.FrameKey { return wire.NewFrameKey(source, 1, 2, uint64(n)) }
@@ -112,7 +111,7 @@ func TestExpiredCountIsMissing(t *testing.T) {
 		rdb.PExpire(t.Context(), key(n).Count(), time.Millisecond)
 	}
 	expired := rdb.Time(t.Context()).Val().Add(2 * time.Millisecond)
-	polltest.Until(t, "the counts have expired", func() error {
+	testkit.Until(t, "the counts have expired", func() error {
 		return errIf(!rdb.Time(t.Context()).Val().After(expired), "not yet")
 	})
 	missing := func(n int) wire.Decremented { return wire.Decremented{Key: key(n).Count(), Missing: true} }
@@ -144,7 +143,7 @@ func TestIdempotencyTokenReplaysResultForTenMinutes(t *testing.T) {
 	}
 	// Once it has expired it is a new batch.
 	rdb.PExpire(t.Context(), token, time.Millisecond)
-	polltest.Until(t, "the token has expired", func() error {
+	testkit.Until(t, "the token has expired", func() error {
 		return errIf(rdb.Exists(t.Context(), token).Val() != 0, "it is there")
 	})
 	wantResults(t, mustDecrement(t, c, "t1", batch...),
@@ -440,7 +439,7 @@ func TestMissingFunctionIsReloaded(t *testing.T) {
 }
 
 func TestLargeBatchIsAtomic(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 1)
 	c := open(t, frames.Config{}, cluster.Members("c1"))

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 )
 
 // Keys that changed between the scan and the deletion are kept.

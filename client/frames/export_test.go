@@ -3,7 +3,7 @@ package frames
 import (
 	"context"
 
-	"github.com/framedb/framedb/internal/frames/framewrite"
+	"github.com/framedb/framedb/internal/memory/framewrite"
 )
 
 // StoreOnce writes lanes as an agent's ingestion does.

@@ -13,16 +13,15 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/proctest"
-	"github.com/framedb/framedb/internal/testkit/redistest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/proctest"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 )
 
 // TestKillingTheMasterLosesNoAcknowledgedWrite writes with WAIT 1, reads and
 // counts down while the master is killed.
 func TestKillingTheMasterLosesNoAcknowledgedWrite(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 3)
 	c := open(t, frames.Config{}, cluster.Members("c1"))
@@ -40,7 +39,7 @@ func TestKillingTheMasterLosesNoAcknowledgedWrite(t *testing.T) {
 	load.moreThan(t, 100)
 	was := cluster.Master()
 	was.Kill()
-	polltest.Until(t, "another master", func() error {
+	testkit.Until(t, "another master", func() error {
 		return errIf(cluster.Master() == was, "not yet")
 	})
 	load.moreThan(t, load.count()+100)
@@ -48,7 +47,7 @@ func TestKillingTheMasterLosesNoAcknowledgedWrite(t *testing.T) {
 	load.work.Wait()
 	// A busy machine may fail over again, and a demoted master still serves reads. Query the
 	// current master.
-	polltest.Until(t, "calls go to the master", func() error {
+	testkit.Until(t, "calls go to the master", func() error {
 		ep, _, err := c.Master(t.Context())
 		want := cluster.Master().Endpoint
 		return errIf(err != nil || ep != want, fmt.Sprintf("they go to %v (%v), want %v", ep, err, want))
@@ -76,7 +75,7 @@ func (l *load) count() int {
 
 func (l *load) moreThan(t *testing.T, n int) {
 	t.Helper()
-	polltest.Until(t, "writes go on", func() error {
+	testkit.Until(t, "writes go on", func() error {
 		return errIf(l.count() <= n, fmt.Sprintf("%d of %d", l.count(), n))
 	})
 }
@@ -168,7 +167,7 @@ func (l *load) check(t *testing.T) {
 }
 
 func TestPlannedFailoverIsFollowed(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 2)
 	c := open(t, frames.Config{}, cluster.Members("c1"))
@@ -192,7 +191,7 @@ func TestPlannedFailoverIsFollowed(t *testing.T) {
 
 // The master stops responding, but its connections stay open.
 func TestClientLeavesHungMasterAfterFailover(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 3)
 	c := open(t, frames.Config{}, cluster.Members("c1"))
@@ -229,7 +228,7 @@ func TestClientFindsMovedMembers(t *testing.T) {
 
 // A failover interrupts a WAIT that could last a minute.
 func TestFailoverInterruptsWaitOnHungMaster(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 3)
 	c := open(t, frames.Config{}, cluster.Members("c1"))

@@ -3,9 +3,9 @@ package frames
 import (
 	"context"
 
-	"github.com/framedb/framedb/internal/buffers"
-	"github.com/framedb/framedb/internal/frames/redismaster"
-	"github.com/framedb/framedb/internal/frames/resp"
+	"github.com/framedb/framedb/internal/lib/buffers"
+	"github.com/framedb/framedb/internal/memory/redismaster"
+	"github.com/framedb/framedb/internal/memory/resp"
 )
 
 // Footprint returns the bytes that Get would allocate for key: the length of its value,

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/frames"
-	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 )
 
 func TestFootprintMatchesBufferSize(t *testing.T) {

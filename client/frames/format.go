@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/framedb/framedb/internal/buffers"
-	"github.com/framedb/framedb/internal/frames/framewrite"
-	"github.com/framedb/framedb/internal/frames/redismaster"
-	"github.com/framedb/framedb/internal/frames/resp"
+	"github.com/framedb/framedb/internal/lib/buffers"
+	"github.com/framedb/framedb/internal/memory/framewrite"
+	"github.com/framedb/framedb/internal/memory/redismaster"
+	"github.com/framedb/framedb/internal/memory/resp"
 )
 
 // GetWithFormat is like [Cluster.Get] for one key, and also returns the format that

@@ -25,8 +25,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/buffers"
-	"github.com/framedb/framedb/internal/frames/redismaster"
+	"github.com/framedb/framedb/internal/lib/buffers"
+	"github.com/framedb/framedb/internal/memory/redismaster"
 )
 
 // Config configures the connections to a cluster.

@@ -7,10 +7,10 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/framewrite"
-	"github.com/framedb/framedb/internal/frames/groupstore"
-	"github.com/framedb/framedb/internal/frames/redismaster"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/memory/framewrite"
+	"github.com/framedb/framedb/internal/memory/groupstore"
+	"github.com/framedb/framedb/internal/memory/redismaster"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 func master(c *frames.Cluster) *redismaster.Client { return (*redismaster.Client)(c) }
@@ -48,7 +48,7 @@ func take(t testing.TB, c *frames.Cluster, m groupstore.Consumer, n int) []group
 }
 
 func TestFrameIsStoredAndAnnouncedAtomically(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	rdb, c := single(t)
 	m := join(t, c, "g", "A", 100)

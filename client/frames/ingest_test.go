@@ -12,10 +12,9 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/framewrite"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/redistest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/memory/framewrite"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 )
 
 // laneFrame returns frame n at position n, with a unique token.
@@ -276,7 +275,7 @@ func TestStoreOnceSetsTTL(t *testing.T) {
 	short, long := laneFrame(1, "x"), laneFrame(2, "x")
 	short.TTL, long.TTL = time.Millisecond, time.Hour
 	storeOnce(t, c, newLanes("a", short, long, laneFrame(3, "x")))
-	polltest.Until(t, "the short one is gone", func() error {
+	testkit.Until(t, "the short one is gone", func() error {
 		if n := keys(t, rdb); n != 6 {
 			return fmt.Errorf("%d keys", n)
 		}
@@ -293,7 +292,7 @@ func TestStoreOnceSetsTTL(t *testing.T) {
 }
 
 func TestStoreOnceSurvivesMasterKill(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 3)
 	c := open(t, frames.Config{}, cluster.Members("c1"))

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/redismaster"
+	"github.com/framedb/framedb/internal/memory/redismaster"
 )
 
 // LeaseID names a consumer's lease: 1 to 128 printable ASCII characters, unique within the

@@ -13,8 +13,7 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 func use(n int, by int64) frames.Use { return frames.Use{Key: key(n).Count(), By: by} }
@@ -137,7 +136,7 @@ func TestLeaseReleasesReferencesOnce(t *testing.T) {
 	if err := c.RenewLease(t.Context(), "late", frames.MinLease); err != nil {
 		t.Fatal(err)
 	}
-	polltest.Until(t, "the lease lapses", func() error {
+	testkit.Until(t, "the lease lapses", func() error {
 		got, err := c.LapseLease(t.Context())
 		if err == nil && got != (frames.GivenBack{Lease: "late", Frames: 2, Deleted: 2}) {
 			return fmt.Errorf("it gave back %+v", got)
@@ -155,7 +154,7 @@ func TestLeaseReleasesReferencesOnce(t *testing.T) {
 }
 
 func TestLargeLeaseIsReleasedInSteps(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	rdb, c := single(t)
 	var uses []frames.Use

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/redismaster"
-	"github.com/framedb/framedb/internal/frames/resp"
+	"github.com/framedb/framedb/internal/memory/redismaster"
+	"github.com/framedb/framedb/internal/memory/resp"
 )
 
 // scanCount is how many keys Redis looks at for each SCAN: about 200 µs of its

@@ -8,8 +8,8 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/redistest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 )
 
 func TestListShowsEachFrameOnce(t *testing.T) {
@@ -71,7 +71,7 @@ func TestListShowsEachFrameOnce(t *testing.T) {
 // TestListContinuesAfterFailover: the cursor is the last frame's key, so it means the
 // same to any server.
 func TestListContinuesAfterFailover(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	const many = 40
 	cluster := redistest.StartCluster(t, 2)

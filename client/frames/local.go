@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/framewrite"
+	"github.com/framedb/framedb/internal/memory/framewrite"
 )
 
 // maxDescriptor is more than the length of any descriptor, in bytes.

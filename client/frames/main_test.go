@@ -10,13 +10,13 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/leaktest"
-	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 )
 
 func TestMain(m *testing.M) {
 	redis.SetLogger(quietLogger{}) // go-redis logs every failed dial
-	leaktest.Main(m)
+	testkit.RunAndCheckLeaks(m)
 }
 
 type quietLogger struct{}

@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/redismaster"
+	"github.com/framedb/framedb/internal/memory/redismaster"
 )
 
 // decodeCounts decodes a MessagePack array of want integers of any width. framedb.lua

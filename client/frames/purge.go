@@ -6,9 +6,9 @@ import (
 	"strconv"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/framekeys"
-	"github.com/framedb/framedb/internal/frames/framewrite"
-	"github.com/framedb/framedb/internal/frames/redismaster"
+	"github.com/framedb/framedb/internal/memory/framekeys"
+	"github.com/framedb/framedb/internal/memory/framewrite"
+	"github.com/framedb/framedb/internal/memory/redismaster"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/framewrite"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/memory/framewrite"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 func crop(i int) string { return fmt.Sprintf("%dx8", i+1) }
@@ -84,7 +84,7 @@ func countCommands(t *testing.T, rdb *redis.Client, f func()) (peak, total int) 
 }
 
 func TestDecrementDeletesUnlistedSizesWithoutBlockingRedis(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		known    int

@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/framedb/framedb/internal/frames/framewrite"
-	"github.com/framedb/framedb/internal/frames/groupstore"
-	"github.com/framedb/framedb/internal/replication/replicawait"
+	"github.com/framedb/framedb/internal/memory/framewrite"
+	"github.com/framedb/framedb/internal/memory/groupstore"
+	"github.com/framedb/framedb/internal/memory/replicawait"
 )
 
 // MasterOnly, as PutOptions.Replicas, waits for no replica. A failover may then lose the write.

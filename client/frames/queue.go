@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/redismaster"
-	"github.com/framedb/framedb/internal/frames/resp"
+	"github.com/framedb/framedb/internal/memory/redismaster"
+	"github.com/framedb/framedb/internal/memory/resp"
 )
 
 // PoisonKey is the dead-letter list. It holds the latest 10,000 rejected entries, or fewer to

@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/redismaster"
+	"github.com/framedb/framedb/internal/memory/redismaster"
 )
 
 // Arguments and results of Retain and TakeLease.

@@ -5,10 +5,10 @@ import (
 	"strconv"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/framekeys"
-	"github.com/framedb/framedb/internal/frames/redismaster"
-	"github.com/framedb/framedb/internal/frames/resp"
-	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/lib/retry"
+	"github.com/framedb/framedb/internal/memory/framekeys"
+	"github.com/framedb/framedb/internal/memory/redismaster"
+	"github.com/framedb/framedb/internal/memory/resp"
 )
 
 // scan examines all keys over one connection. It starts over after a failure, because a

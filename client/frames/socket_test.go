@@ -15,15 +15,14 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client/frames"
-	"github.com/framedb/framedb/internal/frames/redismaster"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/redistest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/memory/redismaster"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 )
 
 func waitForSocket(t *testing.T, c *frames.Cluster, want string) {
 	t.Helper()
-	polltest.Until(t, "the client uses the socket", func() error {
+	testkit.Until(t, "the client uses the socket", func() error {
 		_, socket, err := c.Master(t.Context())
 		if err == nil && socket != want {
 			return fmt.Errorf("it uses %q", socket)
@@ -65,7 +64,7 @@ func TestSocketIsUsedOnceMembersNameIt(t *testing.T) {
 	}
 
 	admin := server.Client()
-	polltest.Until(t, "the write and the message are on the socket, and the writer has left TCP", func() error {
+	testkit.Until(t, "the write and the message are on the socket, and the writer has left TCP", func() error {
 		clients := admin.ClientList(t.Context()).Val()
 		var bySocket, byTCP int
 		for line := range strings.Lines(clients) {
@@ -125,7 +124,7 @@ func TestCloseEndsRedisClientFromBeforeSocket(t *testing.T) {
 }
 
 func TestSocketIsTriedAgain(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	for name, cancels := range map[string]bool{"after a timeout": false, "after the caller gave up": true} {
 		t.Run(name, func(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/redismaster"
-	"github.com/framedb/framedb/internal/frames/resp"
+	"github.com/framedb/framedb/internal/memory/redismaster"
+	"github.com/framedb/framedb/internal/memory/resp"
 )
 
 // batchBytes bounds the reply to an MGET of several keys. Redis builds the whole reply

@@ -6,13 +6,13 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/frames"
-	"github.com/framedb/framedb/internal/testkit/redistest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 )
 
 // Redis counts unsent replies as used memory, so large reads could make it refuse writes.
 func TestLargeReadsDoNotFillRedis(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	servers := redistest.StartCluster(t, 1, "--maxmemory", "40mb")
 	c := open(t, frames.Config{}, servers.Members("c1"))

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/framekeys"
-	"github.com/framedb/framedb/internal/frames/groupstore"
-	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/lib/retry"
+	"github.com/framedb/framedb/internal/memory/framekeys"
+	"github.com/framedb/framedb/internal/memory/groupstore"
 )
 
 // Defaults and bounds of SweepConfig.

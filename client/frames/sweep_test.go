@@ -12,8 +12,8 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/redistest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 )
 
 // clock is a fake clock. It also advances on every reading.
@@ -181,7 +181,7 @@ func TestSweepFirstRoundWaitsForLaterData(t *testing.T) {
 }
 
 func TestSweepToleratesConcurrentSweeperAndWriter(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	rdb, c := single(t)
 	for n := range 3000 {
@@ -227,7 +227,7 @@ func TestSweepToleratesConcurrentSweeperAndWriter(t *testing.T) {
 }
 
 func TestRetentionDeletesOldestFrames(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	rdb, c := single(t)
 	sized := func(source wire.SourceID, restarts, n uint64, bytes int) {
@@ -281,7 +281,7 @@ func TestRetentionDeletesOldestFrames(t *testing.T) {
 
 // A sweep that loses its master restarts or fails, but deletes no live frame.
 func TestSweepKeepsLiveFramesAfterMasterLoss(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	_, proxy, members := proxied(t)
 	c := open(t, frames.Config{}, members)
@@ -303,7 +303,7 @@ func TestSweepKeepsLiveFramesAfterMasterLoss(t *testing.T) {
 
 // The master dies after a replica has received only the earlier changes to a lease.
 func TestFailoverKeepsLeaseAndCountsConsistent(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 3)
 	c := open(t, frames.Config{}, cluster.Members("c1"))

@@ -18,8 +18,8 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/redistest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 )
 
 // modelSteps is the length of one run. rapid makes a hundred runs.
@@ -28,7 +28,7 @@ const modelSteps = 110
 // This test runs random operations of clients, old clients and agents, with lost replies
 // and retries, and compares Redis with a model.
 func TestCountsLeasesQueuesAndSweepsMatchModel(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	server, proxy, members := proxied(t)
 	m := &machine{t: t, c: open(t, frames.Config{}, members), proxy: proxy, rdb: server.Client()}

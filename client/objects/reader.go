@@ -8,7 +8,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/storage/leanread"
+	"github.com/framedb/framedb/internal/lib/leanread"
 )
 
 // Range is a byte range of an object, as in HTTP.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/replication/replicawait"
+	"github.com/framedb/framedb/internal/memory/replicawait"
 )
 
 // Store accesses the objects of one instance. It is safe for concurrent use.

@@ -27,7 +27,7 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
-BENCH = ROOT / "internal" / "bench" / "python"
+BENCH = ROOT / "internal" / "test" / "bench" / "python"
 CACHE = ROOT / ".cache" / "python"
 ENVIRONMENTS = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "framedb-python"
 REQUIREMENTS = HERE / "tests" / "requirements.txt"
@@ -251,7 +251,7 @@ def lint():
     mypy += ["--python-executable", newest_environment()]  # for the types of numpy, OpenCV and Pillow
     dev = ROOT / "internal" / "dev"
     scripts = [str(path) for path in (dev / "tiers.py", *dev.glob("mutants/*.py"))]
-    deployed = str(ROOT / "internal" / "systemtest" / "deploytest" / "testdata" / "program.py")
+    deployed = str(ROOT / "internal" / "test" / "system" / "deploytest" / "testdata" / "program.py")
     ruff = ["-q", "--config", "pyproject.toml"]
     commands = (
         ["ruff", "check", *ruff, ".", deployed],

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/fieldtest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 func TestHandWrittenJSONKeepsEveryField(t *testing.T) {
@@ -18,7 +18,7 @@ func TestHandWrittenJSONKeepsEveryField(t *testing.T) {
 
 func keepsEveryField[T any](t *testing.T, write func(*T, []byte) []byte, read func([]byte) (T, bool)) {
 	t.Helper()
-	value := fieldtest.Filled[T](t)
+	value := testkit.Filled[T](t)
 	want, err := json.Marshal(value)
 	if got := write(&value, nil); err != nil || !bytes.Equal(got, want) {
 		t.Errorf("%T is written as %s, want %s (%v)", value, got, want, err)

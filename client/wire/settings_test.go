@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 )
 
 // examples are valid values of each parameter, in addition to the table below. The first

@@ -16,13 +16,12 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/leaktest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/proctest"
-	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/proctest"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 )
 
-func TestMain(m *testing.M) { leaktest.Main(m) }
+func TestMain(m *testing.M) { testkit.RunAndCheckLeaks(m) }
 
 // fixture is a forwarder in front of one Redis and its Sentinel.
 type fixture struct {
@@ -151,7 +150,7 @@ func TestLookupsFollowFile(t *testing.T) {
 	defer func() { masters.client.Close() }()
 	fx.configure(redistest.Password, fx.redis.Endpoint)
 	must(t, masters.reload())
-	polltest.Until(t, "the new password is used", func() error {
+	testkit.Until(t, "the new password is used", func() error {
 		if masters.lookUp(t.Context()) == nil {
 			return wire.ErrUnavailable
 		}

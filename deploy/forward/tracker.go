@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/replication/redisdial"
-	"github.com/framedb/framedb/internal/replication/sentinel"
+	"github.com/framedb/framedb/internal/memory/redisdial"
+	"github.com/framedb/framedb/internal/memory/sentinel"
 )
 
 // checkInterval bounds how long connections stay with a master that Sentinel has

@@ -8,8 +8,8 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/deploy/newest"
 	"github.com/framedb/framedb/deploy/redisacl"
-	"github.com/framedb/framedb/internal/replication/newest"
 )
 
 // serverState is the observed state of one server.

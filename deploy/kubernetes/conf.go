@@ -75,7 +75,7 @@ func redisConf(spec *wire.ClusterSpec, b bundle) string {
 	f.Set("replica-announce-port", redisPort)
 	f.Set("replicaof", placeholderMaster.Host, placeholderMaster.Port)
 	// Priority 0 keeps Sentinel from promoting a member without data when no other replica is
-	// left. The readiness probe and actors/instance raise the priority once the member has
+	// left. The readiness probe and actors/memory raise the priority once the member has
 	// data.
 	f.Set("replica-priority", 0)
 	if spec.Replicas >= guardedFrom {

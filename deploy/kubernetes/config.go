@@ -14,10 +14,10 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/deploy/newest"
 	"github.com/framedb/framedb/deploy/redisacl"
 	"github.com/framedb/framedb/deploy/redisconf"
 	"github.com/framedb/framedb/deploy/sockets"
-	"github.com/framedb/framedb/internal/replication/newest"
 )
 
 // Defaults of Config and Layout.

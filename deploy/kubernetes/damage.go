@@ -10,8 +10,8 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
-	"github.com/framedb/framedb/internal/replication/appendonly"
-	"github.com/framedb/framedb/internal/text/shell"
+	"github.com/framedb/framedb/deploy/appendonly"
+	"github.com/framedb/framedb/internal/lib/shell"
 )
 
 // logLines is how many lines of a log's end are read. The API server's limit in bytes would cut off the end.

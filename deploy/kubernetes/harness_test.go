@@ -23,12 +23,11 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/redisacl"
-	"github.com/framedb/framedb/internal/replication/redisdial"
-	"github.com/framedb/framedb/internal/testkit/leaktest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/memory/redisdial"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
-func TestMain(m *testing.M) { leaktest.Main(m) }
+func TestMain(m *testing.M) { testkit.RunAndCheckLeaks(m) }
 
 // kubeconfigVariable names the kubeconfig of an API server to test against,
 // such as the lab's. Without it the same tests run against client-go's fake.
@@ -246,7 +245,7 @@ func (fx *fixture) setReplies(name wire.ClusterName, ordinal int, set ...func(*m
 
 func (fx *fixture) eventually(desc string, f func() error) {
 	fx.t.Helper()
-	polltest.Until(fx.t, desc, f)
+	testkit.Until(fx.t, desc, f)
 }
 
 // awaitWatches waits until the driver's watches show what the API server has.

@@ -11,7 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/replication/newest"
+	"github.com/framedb/framedb/deploy/newest"
 )
 
 // Design holds all inputs from which a cluster's objects are built.

@@ -8,7 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/goldentest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 func design(t *testing.T, change func(*Design)) *Design {
@@ -49,7 +49,7 @@ func TestObjectsMatchGoldenFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		got = append(got, '\n')
-		goldentest.Check(t, file, string(got))
+		testkit.CheckGolden(t, file, string(got))
 	}
 }
 

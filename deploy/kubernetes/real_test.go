@@ -15,7 +15,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // member is a real Redis and a real Sentinel with the files that their pod would
@@ -123,7 +123,7 @@ func (m *realMember) log() string {
 
 func (m *realMember) eventually(desc string, ok func() bool) {
 	m.t.Helper()
-	if err := polltest.Try(polltest.Timeout, polltest.Holds(ok)); err != nil {
+	if err := testkit.Try(testkit.PollTimeout, testkit.Holds(ok)); err != nil {
 		m.t.Fatalf("%s: %v; %s", desc, err, m.log())
 	}
 }

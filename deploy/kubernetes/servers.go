@@ -15,10 +15,10 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/deploy/newest"
 	"github.com/framedb/framedb/deploy/redisacl"
-	"github.com/framedb/framedb/internal/peers/serverid"
-	"github.com/framedb/framedb/internal/replication/newest"
-	"github.com/framedb/framedb/internal/replication/redisdial"
+	"github.com/framedb/framedb/internal/lib/serverid"
+	"github.com/framedb/framedb/internal/memory/redisdial"
 )
 
 // queryTimeout limits one query to one server. A healthy server needs far less.

@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/framedb/framedb/deploy/redisconf"
-	"github.com/framedb/framedb/internal/peers/serverid"
+	"github.com/framedb/framedb/internal/lib/serverid"
 )
 
 // Names of containers and volumes.

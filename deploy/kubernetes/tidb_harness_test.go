@@ -29,7 +29,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
-	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // crdsVariable names a folder with TiDB Operator's real CRDs; without it those
@@ -186,7 +186,7 @@ func (fx *tidbFixture) installCRDs() {
 
 func (fx *tidbFixture) eventually(desc string, f func() error) {
 	fx.t.Helper()
-	polltest.Until(fx.t, desc, f)
+	testkit.Until(fx.t, desc, f)
 }
 
 func storageSpec(pd, tikv, tidb int) wire.StorageSpec {

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 func TestTiDBKeepsTheIdentityThatItWasCreatedFor(t *testing.T) {
@@ -21,7 +21,7 @@ func TestTiDBKeepsTheIdentityThatItWasCreatedFor(t *testing.T) {
 		for i, identity := range []string{first, "ffffffffffffffff", ""} {
 			fx.apply(id, specOf(identity, i+1))
 
-			polltest.Until(t, "the spec is observed", func() error {
+			testkit.Until(t, "the spec is observed", func() error {
 				seen, err := fx.ObserveStorage(fx.ctx, id)
 				if err == nil && seen.Wanted.TiDB != i+1 {
 					return wire.ErrUnavailable

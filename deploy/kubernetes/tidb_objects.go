@@ -9,7 +9,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/tidbconf"
-	"github.com/framedb/framedb/internal/storage/sqlstore"
+	"github.com/framedb/framedb/internal/persistent/sqlstore"
 )
 
 // TiDBDesign holds all inputs from which a persistent instance's objects are built.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/goldentest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 func tidbDesign(t *testing.T, change func(*TiDBDesign)) *TiDBDesign {
@@ -46,7 +46,7 @@ func TestTiDBObjectsMatchGoldenFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		got = append(got, '\n')
-		goldentest.Check(t, file, string(got))
+		testkit.CheckGolden(t, file, string(got))
 		if strings.Contains(string(got), `"secret"`) {
 			t.Error("the password stands in them as it is")
 		}

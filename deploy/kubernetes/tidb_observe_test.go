@@ -191,7 +191,7 @@ func TestTiDBReportsAPIServerFailures(t *testing.T) {
 func TestTiDBReportsMissingOperator(t *testing.T) {
 	fx := newTiDBFixture(t)
 	if fx.fake == nil {
-		t.Skip("the lab's API server has the operator's kinds: the tests of internal/systemtest/e2e take them away")
+		t.Skip("the lab's API server has the operator's kinds: the tests of internal/test/system/e2e take them away")
 	}
 	fx.setOperatorInstalled(false)
 	spec := storageSpec(1, 1, 1)

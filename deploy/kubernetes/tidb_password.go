@@ -11,7 +11,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
-	"github.com/framedb/framedb/internal/storage/sqlstore"
+	"github.com/framedb/framedb/internal/persistent/sqlstore"
 )
 
 // sqlTimeout limits one call of setPassword or configurePD.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
-	"github.com/framedb/framedb/internal/storage/tikv"
+	"github.com/framedb/framedb/internal/persistent/tikv"
 )
 
 func (s *scriptedSQL) configurePD(_ context.Context, _, password string, settings map[string]string) error {

@@ -9,7 +9,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/redisconf"
-	"github.com/framedb/framedb/internal/replication/redisdial"
+	"github.com/framedb/framedb/internal/memory/redisdial"
 )
 
 // bundle is the PEM file of a cluster's servers. It is a key of the cluster's Secret, which

@@ -10,10 +10,10 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/peers/certs"
-	"github.com/framedb/framedb/internal/replication/redisdial"
-	"github.com/framedb/framedb/internal/testkit/certstest"
-	"github.com/framedb/framedb/internal/testkit/proctest"
+	"github.com/framedb/framedb/internal/lib/certs"
+	"github.com/framedb/framedb/internal/memory/redisdial"
+	"github.com/framedb/framedb/internal/test/testkit/certstest"
+	"github.com/framedb/framedb/internal/test/testkit/proctest"
 )
 
 // TLS changes only the mounted files, so that a switch or a renewal replaces no pod.

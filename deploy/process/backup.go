@@ -12,8 +12,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/deploy"
-	"github.com/framedb/framedb/internal/replication/appendonly"
-	"github.com/framedb/framedb/internal/replication/newest"
+	"github.com/framedb/framedb/deploy/appendonly"
+	"github.com/framedb/framedb/deploy/newest"
 )
 
 // The files with data in a member's directory.

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/replication/appendonly"
-	"github.com/framedb/framedb/internal/text/shell"
+	"github.com/framedb/framedb/deploy/appendonly"
+	"github.com/framedb/framedb/internal/lib/shell"
 )
 
 // damagePause is how long a Redis is not started again on files that it could not load.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
-	"github.com/framedb/framedb/internal/testkit/remedytest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // stopWithBackup leaves a stopped cluster whose members have the key "first" in their base files, and
@@ -77,7 +77,7 @@ func (fx *fixture) followRemedy(s wire.ClusterSpec, program string) {
 	})
 
 	program = pattern.FindStringSubmatch(advice)[1]
-	command := exec.Command(program, remedytest.Args(fx.t, advice, program+" ")...)
+	command := exec.Command(program, testkit.RemedyArgs(fx.t, advice, program+" ")...)
 	command.Stdin = strings.NewReader("y\n")
 	if out, err := command.CombinedOutput(); err != nil {
 		fx.t.Fatalf("%s: got %v, want success:\n%s", command, err, out)

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/replication/newest"
+	"github.com/framedb/framedb/deploy/newest"
 )
 
 func TestBackupFilesGoOnceRedisHasStoppedWritingThem(t *testing.T) {

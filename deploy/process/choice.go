@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/framedb/framedb/deploy"
-	"github.com/framedb/framedb/internal/replication/newest"
+	"github.com/framedb/framedb/deploy/newest"
 )
 
 // startChosen starts the stopped members. A master's files may change between the choice and its start,

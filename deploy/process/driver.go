@@ -17,7 +17,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
-	"github.com/framedb/framedb/internal/replication/sentinel"
+	"github.com/framedb/framedb/internal/memory/sentinel"
 )
 
 // Driver runs clusters on this machine.

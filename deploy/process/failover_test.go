@@ -16,7 +16,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 func TestKilledReplicaComesBackAsReplica(t *testing.T) {
@@ -43,7 +43,7 @@ func TestKilledReplicaComesBackAsReplica(t *testing.T) {
 // TestKilledMasterNeverWipesItsReplicas kills it as soon as it has data, when
 // the Sentinels had no time yet to find the replicas by themselves.
 func TestKilledMasterNeverWipesItsReplicas(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	fx := newFixture(t)
 	members := fx.create("alpha", specWithoutFailover(3))
 	fx.do(members[0].Redis, "SET", "frame", "content")
@@ -88,7 +88,7 @@ func (fx *fixture) hasFrame(members []deploy.Member) {
 
 // The restarted Sentinels cannot discover the replicas through the dead master.
 func TestClusterRecoversAfterMasterAndSentinelsDie(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	fx := newFixture(t)
 	members := fx.create("alpha", spec(3))
 	fx.do(members[0].Redis, "SET", "frame", "content")
@@ -129,7 +129,7 @@ func (fx *fixture) killEverything(name wire.ClusterName) {
 }
 
 func TestClusterRecoversAfterAllProcessesDie(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	fx := newFixture(t)
 	members := fx.create("alpha", specWithoutFailover(3))
 	// Member 1 is master when all die, and is again afterwards.
@@ -241,7 +241,7 @@ func TestBackupKeepsFramesWhenEverythingDied(t *testing.T) {
 }
 
 func TestLeavingMasterStaysUntilAnotherIsPromoted(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	fx := newFixture(t)
 	fx.create("alpha", specWithoutFailover(2))
 	fx.failover("alpha", 1)
@@ -278,7 +278,7 @@ func TestEmptyMembersStartAnewWhenMasterIsUnknown(t *testing.T) {
 }
 
 func TestLostSentinelLearnsMasterFromOthers(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	fx := newFixture(t)
 	members := fx.create("alpha", specWithoutFailover(3))
 	fx.do(members[1].Redis, "CONFIG", "SET", "replica-priority", "0")

@@ -18,7 +18,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/process"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // occupy takes a server's port.
@@ -281,7 +281,7 @@ const envApply = "FRAMEDB_TEST_APPLY"
 // TestDriverRecoversFromKillAtAnyPoint kills a driver at many points of Apply and Remove. The next
 // driver completes both without duplicating or losing a process.
 func TestDriverRecoversFromKillAtAnyPoint(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	fx := newFixture(t, func(c *process.Config) { c.DieWithParent = false })
 	for i := range 12 {
 		fx.killedDuring("apply", time.Duration(i*12)*time.Millisecond)

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/replication/redisdial"
+	"github.com/framedb/framedb/internal/memory/redisdial"
 )
 
 const (

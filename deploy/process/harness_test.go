@@ -19,9 +19,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/process"
-	"github.com/framedb/framedb/internal/testkit/leaktest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/proctest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/proctest"
 )
 
 const password = "s3cret-of-the-test"
@@ -34,7 +33,7 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
-	leaktest.Main(m)
+	testkit.RunAndCheckLeaks(m)
 }
 
 // fixture is one directory and the driver that works on it now.
@@ -151,7 +150,7 @@ func (fx *fixture) apply(name wire.ClusterName, s wire.ClusterSpec) {
 	fx.t.Helper()
 	waitsForLoading := func(m deploy.Member) bool { return strings.Contains(m.Redis.Reason, "is loading its data") }
 
-	polltest.Until(fx.t, "the backup is loaded", polltest.Holds(func() bool {
+	testkit.Until(fx.t, "the backup is loaded", testkit.Holds(func() bool {
 		if err := fx.Apply(fx.ctx, name, s); err != nil {
 			fx.t.Fatalf("apply %s: %v", name, err)
 		}
@@ -222,7 +221,7 @@ func (fx *fixture) must(err error) {
 // eventually polls until check returns nil, for at most a minute.
 func (fx *fixture) eventually(check func() error) {
 	fx.t.Helper()
-	polltest.Until(fx.t, "waiting", check)
+	testkit.Until(fx.t, "waiting", check)
 }
 
 // client connects by TCP. The caller closes it.

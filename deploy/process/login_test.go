@@ -12,7 +12,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/process"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 const alphaUser = "framedb-peer-alpha-7"
@@ -61,7 +61,7 @@ func (fx *fixture) awaitLogin(members []deploy.Member) {
 
 // A member of beta gets the ports of a former member of alpha, whose Sentinel still knows them.
 func TestLoginKeepsClustersApartAtAnInheritedAddress(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	fx := newFixture(t, withLogins(true))
 	alpha := fx.create("alpha", specWithoutFailover(2))
 	fx.kill("alpha", alpha[0].Sentinel) // it knows all members from its next start
@@ -125,7 +125,7 @@ func (fx *fixture) finishLogin(members []deploy.Member) {
 }
 
 func TestLoginIsIntroducedWithoutARestart(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	fx := newFixture(t, withLogins(false))
 	members := fx.upgradeRunningCluster(2)
 	before := fx.pids("alpha")
@@ -145,7 +145,7 @@ func TestLoginIsIntroducedWithoutARestart(t *testing.T) {
 }
 
 func TestLoginIsAcceptedByAllBeforeAnyUsesIt(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	fx := newFixture(t, withLogins(false))
 	members := fx.upgradeRunningCluster(3)
 	fx.kill("alpha", members[1].Redis, members[1].Sentinel)
@@ -174,7 +174,7 @@ func TestLoginIsAcceptedByAllBeforeAnyUsesIt(t *testing.T) {
 
 // The agent ends when only some servers use the login, and a Sentinel has one of its two settings.
 func TestLoginIsCompletedAfterACrash(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	fx := newFixture(t, withLogins(false))
 	members := fx.upgradeRunningCluster(2)
 	fx.do(members[0].Sentinel, "ACL", "SETUSER", "default", "-sentinel|set")

@@ -16,8 +16,8 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
-	"github.com/framedb/framedb/internal/replication/appendonly"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/deploy/appendonly"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // removeFiles removes what matches the patterns, below the directory of all clusters.
@@ -65,7 +65,7 @@ func (fx *fixture) restored(name wire.ClusterName, s wire.ClusterSpec, pids map[
 }
 
 func TestMasterWithoutDirectoryIsRediscovered(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	fx := newFixture(t)
 	members := fx.create("alpha", spec(3))
 	fx.do(members[0].Redis, "SET", "frame", "content")
@@ -144,7 +144,7 @@ func TestEmptyMemberDoesNotStartBeforeDataOnDisk(t *testing.T) {
 
 // TestClusterRecoversFromLostFiles loses each cluster-wide file while member 0 is not the master.
 func TestClusterRecoversFromLostFiles(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	fx := newFixture(t)
 	s := specWithoutFailover(3)
 	s.Backup = true
@@ -215,7 +215,7 @@ func TestRemoveStopsOnlyClusterProcesses(t *testing.T) {
 }
 
 func TestLostSocketIsRestoredByRestart(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	fx := newFixture(t)
 	members := fx.create("alpha", specWithoutFailover(2))
 	fx.do(members[0].Redis, "SET", "frame", "content")
@@ -316,7 +316,7 @@ func (fx *fixture) emptySentinels(members []deploy.Member, extra ...deploy.Proce
 }
 
 func TestSentinelsLearnMasterFromMembers(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	fx := newFixture(t)
 	fx.create("alpha", spec(3))
 	fx.failover("alpha", 2)

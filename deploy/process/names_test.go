@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/deploy/process"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // oddName has what Redis, MariaDB or a DSN treats in a special way.
@@ -19,7 +19,7 @@ func inOddDirs(c *process.Config) {
 // TestStorageDirectoryMayHaveSpecialCharacters: a persistent instance starts, and starts again,
 // wherever its files are.
 func TestStorageDirectoryMayHaveSpecialCharacters(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	fx := newFixture(t, inOddDirs)
 	seen := fx.applyStorage(disk, storageSpec(), secret("first"))
 	server := login(seen, "first")
@@ -35,7 +35,7 @@ func TestStorageDirectoryMayHaveSpecialCharacters(t *testing.T) {
 
 // TestClusterDirectoryMayHaveSpecialCharacters: Redis and Sentinel start, and are found again.
 func TestClusterDirectoryMayHaveSpecialCharacters(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	fx := newFixture(t, inOddDirs)
 	s := specWithoutFailover(2)
 	s.Backup = true

@@ -14,7 +14,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
-	"github.com/framedb/framedb/internal/replication/newest"
+	"github.com/framedb/framedb/deploy/newest"
 )
 
 // partName is the file that holds the deploy.Part of a cluster across nodes.

@@ -12,7 +12,7 @@ import (
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/process"
 	"github.com/framedb/framedb/deploy/redisacl"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // reopen restarts the driver with other passwords and applies them to cluster alpha.
@@ -103,7 +103,7 @@ func TestFormerPasswordRecoversFromMissedChange(t *testing.T) {
 }
 
 func TestServersReachEachOtherAfterAPasswordChange(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	fx := newFixture(t, func(c *process.Config) { c.Password = "old" })
 	fx.apply("alpha", specWithoutFailover(2))
 	fx.reopen(2, password, redisacl.Passwords{Admin: []string{"old"}})

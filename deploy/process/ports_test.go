@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/framedb/framedb/internal/testkit/proctest"
+	"github.com/framedb/framedb/internal/test/testkit/proctest"
 )
 
 // It is not parallel: a process that another test forks holds a released claim until it executes its program.

@@ -6,11 +6,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 func TestPortConflictWithOtherAgentIsReported(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	fx := newFixture(t)
 	port := fx.applyStorage(disk, storageSpec(), secret("first")).Port
 	fx.killStorage(disk)

@@ -18,7 +18,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/process"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 func TestClusterIsCreatedAndRemoved(t *testing.T) {
@@ -200,7 +200,7 @@ func TestConcurrentCreatesDoNotCollide(t *testing.T) {
 }
 
 func TestCloseStopsServersIfConfigured(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	fx := newFixture(t, func(c *process.Config) { c.StopOnClose = true })
 	members := fx.create("alpha", specWithoutFailover(3))
 	// A hung server does not hold up the end: it has a grace of 5 s.
@@ -223,7 +223,7 @@ func TestCloseStopsServersIfConfigured(t *testing.T) {
 }
 
 func TestLockWaitEndsWithContext(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	fx := newFixture(t)
 	members := fx.create("alpha", specWithoutFailover(1))
 	if err := syscall.Kill(fx.pid(members[0].Redis), syscall.SIGSTOP); err != nil {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // savedIn reports whether a key is in the one file that was saved in dir.
@@ -25,7 +25,7 @@ func (fx *fixture) savedIn(dir, key string) bool {
 
 // A cluster that is set aside stops, and its data stays on disk.
 func TestQuarantineKeepsData(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	fx := newFixture(t)
 	members := fx.create("alpha", specWithoutFailover(3))
 	fx.do(members[0].Redis, "SET", "cam-1?0?0__1__1x1", "frame")

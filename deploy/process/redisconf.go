@@ -51,7 +51,7 @@ func redisConf(cfg *Config, p redisacl.Passwords, s server, spec *wire.ClusterSp
 		f.Set("min-replicas-max-lag", guardLag)
 	}
 	if spec.AcrossNodes || (spec.Backup && cfg.Records != nil) {
-		f.Set("replica-priority", 0) // Sentinel must not promote it until actors/instance sees that it has data
+		f.Set("replica-priority", 0) // Sentinel must not promote it until actors/memory sees that it has data
 	}
 	f.Frames(spec, redisconf.Buffers{Backlog: cfg.ReplBacklog, Replica: cfg.ReplicaBuffer})
 	f.Set("replica-announce-ip", s.Host)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
-	"github.com/framedb/framedb/internal/replication/newest"
+	"github.com/framedb/framedb/deploy/newest"
 )
 
 // checkLostFiles sets NeedsRestart if a running Redis has lost files that it creates only at start.

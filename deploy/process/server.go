@@ -15,8 +15,8 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/sockets"
-	"github.com/framedb/framedb/internal/retry"
-	"github.com/framedb/framedb/internal/storage/startfault"
+	"github.com/framedb/framedb/internal/lib/retry"
+	"github.com/framedb/framedb/internal/persistent/startfault"
 )
 
 type kind string

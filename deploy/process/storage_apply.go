@@ -12,7 +12,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/redisacl"
-	"github.com/framedb/framedb/internal/storage/sqlstore"
+	"github.com/framedb/framedb/internal/persistent/sqlstore"
 )
 
 // restartGrace is how long a database may take to shut down before it is killed. A kill

@@ -7,7 +7,7 @@ import (
 	"os/exec"
 	"strings"
 
-	"github.com/framedb/framedb/internal/storage/startfault"
+	"github.com/framedb/framedb/internal/persistent/startfault"
 )
 
 // deniedError says in MariaDB's words that it was not allowed to use a file.

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/framedb/framedb/internal/storage/sqlstore"
+	"github.com/framedb/framedb/internal/persistent/sqlstore"
 )
 
 func TestFormerDatabaseIsNotGivenUpForAFullDisk(t *testing.T) {

@@ -7,13 +7,13 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/process"
-	"github.com/framedb/framedb/internal/testkit/proctest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/proctest"
 )
 
 // The database is outside a folder, as that of an older bucket, and so would keep its port.
 func TestBucketDatabaseMovesToLoopbackAndBack(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	outer, isAlone := proctest.Loopback(), false
 	fx := newFixture(t, func(cfg *process.Config) {
 		cfg.Host, cfg.LoopbackBuckets = outer, func() bool { return isAlone }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/proctest"
+	"github.com/framedb/framedb/internal/test/testkit/proctest"
 )
 
 // TestTiDBConfigContainsDefaultsAndParameters needs no TiDB.

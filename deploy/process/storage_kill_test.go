@@ -13,14 +13,14 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/deploy/process"
-	"github.com/framedb/framedb/internal/storage/sqlstore"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/persistent/sqlstore"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // TestStorageDriverRecoversFromKillAtAnyPoint kills the program of a driver at many moments
 // of an ApplyStorage and of a RemoveStorage.
 func TestStorageDriverRecoversFromKillAtAnyPoint(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	fx := newFixture(t, func(c *process.Config) { c.DieWithParent = false })
 	for i := range 8 {
 		after := time.Duration(i) * 300 * time.Millisecond
@@ -46,7 +46,7 @@ func TestStorageDriverRecoversFromKillAtAnyPoint(t *testing.T) {
 // TestStorageLosesNothing kills the database at many points, including right after its
 // first start.
 func TestStorageLosesNothing(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	fx := newFixture(t)
 	var kept []objects.Key
 	for i := 0; i < 10 || len(kept) == 0; i++ {

@@ -16,7 +16,7 @@ import (
 	"syscall"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/storage/startfault"
+	"github.com/framedb/framedb/internal/persistent/startfault"
 )
 
 // mariadb replaces TiDB on a single machine. Acknowledged writes survive kill -9 and power

@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/storage/galera"
-	"github.com/framedb/framedb/internal/storage/startfault"
+	"github.com/framedb/framedb/internal/persistent/galera"
+	"github.com/framedb/framedb/internal/persistent/startfault"
 )
 
 // The members of instances with three copies lie below StorageDir:
@@ -21,7 +21,7 @@ import (
 //	.copies/<identity>/storage/<id>/ports.json   galera.Ports
 //	.copies/<identity>/storage/<id>/bin/         a symlink to this program, for the state transfer
 //
-// The path ends like that of a plain instance, because clients check it: see internal/peers/serverid.
+// The path ends like that of a plain instance, because clients check it: see internal/lib/serverid.
 const (
 	membersName     = ".copies"
 	memberPortsName = "ports.json"

@@ -8,8 +8,8 @@ import (
 	"syscall"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/disk/atomicfile"
-	"github.com/framedb/framedb/internal/storage/galera"
+	"github.com/framedb/framedb/internal/lib/atomicfile"
+	"github.com/framedb/framedb/internal/persistent/galera"
 )
 
 // A bucket with one copy has its database in its folder, and a member has it below StorageDir. This file

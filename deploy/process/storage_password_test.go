@@ -8,13 +8,13 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
-	"github.com/framedb/framedb/internal/storage/sqlstore"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/persistent/sqlstore"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // The former password works until it is removed, and the new one as soon as it is set.
 func TestStoragePasswordChangesUnderLoad(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	fx := newFixture(t)
 	seen := fx.applyStorage(disk, storageSpec(), secret("first"))
 	fx.put(login(seen, "first"), "k", "v")
@@ -77,7 +77,7 @@ func TestStoragePasswordChangesUnderLoad(t *testing.T) {
 
 // Apply sets the password, whichever one the database has and whether or not it runs.
 func TestStoragePasswordIsReconciled(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	fx := newFixture(t)
 	seen := fx.applyStorage(disk, storageSpec(), secret("first"))
 	fx.put(login(seen, "first"), "k", "v")

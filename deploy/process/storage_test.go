@@ -17,8 +17,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/process"
-	"github.com/framedb/framedb/internal/storage/sqlstore"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/persistent/sqlstore"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // Except for TestStorageRunsOnRealTiDB, these tests run MariaDB. They cover the driver and the MySQL
@@ -121,7 +121,7 @@ func (fx *fixture) killStorage(id wire.FrameDBID) {
 }
 
 func TestStorageIsCreatedRestartedAndRemoved(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	fx := newFixture(t)
 	if seen := fx.observeStorage(disk); seen.Exists {
 		t.Fatalf("before it was made it is %+v", seen)
@@ -193,7 +193,7 @@ func TestStorageInstancesRunSideBySide(t *testing.T) {
 }
 
 func TestStorageReportsPortInUse(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	fx := newFixture(t)
 	seen := fx.applyStorage(disk, storageSpec(), secret("first"))
 	fx.put(login(seen, "first"), "k", "v")
@@ -217,7 +217,7 @@ func TestStorageReportsPortInUse(t *testing.T) {
 
 // Parameters that the server rejects are reported and change nothing.
 func TestRejectedStorageParametersChangeNothing(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	fx := newFixture(t)
 	s := storageSpec()
 	s.Parameters.TiDB = []byte(`{"max_connections": 33, "sql-mode": "ANSI_QUOTES"}`)
@@ -251,7 +251,7 @@ func TestRejectedStorageParametersChangeNothing(t *testing.T) {
 }
 
 func TestStorageDataIsNeverRecreated(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	fx := newFixture(t)
 	server := login(fx.applyStorage(disk, storageSpec(), secret("first")), "first")
 	fx.put(server, "k", "v")
@@ -272,7 +272,7 @@ func TestStorageDataIsNeverRecreated(t *testing.T) {
 }
 
 func TestStorageReportsFullDiskAndRecovers(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	fx := newFixture(t)
 	dir := filepath.Join(fx.cfg.Dir, ".storage", "disk-1")
 	full := func(name string) {

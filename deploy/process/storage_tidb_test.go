@@ -13,7 +13,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/process"
-	"github.com/framedb/framedb/internal/storage/sqlstore"
+	"github.com/framedb/framedb/internal/persistent/sqlstore"
 )
 
 // TestStorageRunsOnRealTiDB runs the tidb-server that FRAMEDB_TEST_TIDB_SERVER names.

@@ -9,7 +9,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/redisconf"
-	"github.com/framedb/framedb/internal/replication/redisdial"
+	"github.com/framedb/framedb/internal/memory/redisdial"
 )
 
 // tlsDir is the directory below Config.Dir that holds the servers' current PEM file.

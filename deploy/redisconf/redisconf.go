@@ -75,7 +75,7 @@ func (f *File) Frames(spec *wire.ClusterSpec, b Buffers) {
 	f.Set("repl-diskless-sync-delay", 0)
 	f.Set("repl-diskless-load", "on-empty-db")
 	// Until its first sync completes, a member answers MASTERDOWN, which clients retry.
-	// Otherwise it would report existing frames as missing. actors/instance enables stale
+	// Otherwise it would report existing frames as missing. actors/memory enables stale
 	// reads after that sync.
 	f.Set("replica-serve-stale-data", "no")
 	f.Set("repl-backlog-size", Backlog(b.Backlog, spec.MaxMemory))

@@ -11,7 +11,7 @@ export function noteDirectory(id, path) {
 	if (path) paths.set(id, path);
 }
 
-// directoryOf follows the rule of internal/storage/dirbucket.
+// directoryOf follows the rule of internal/persistent/dirbucket.
 export function directoryOf(id, links) {
 	const path = links.find((l) => l.folder === linkFolder)?.origin?.replace(/^url\.[^:]*:/, 's3://');
 	return /-[0-9a-f]{8}$/.test(id) && /^(s3:)?\//.test(path) && path;

@@ -21,8 +21,8 @@ import (
 
 	"github.com/framedb/framedb/agent"
 	"github.com/framedb/framedb/internal/agentparts"
-	"github.com/framedb/framedb/internal/testkit/agenttest"
-	"github.com/framedb/framedb/internal/testkit/proctest"
+	"github.com/framedb/framedb/internal/test/testkit/agenttest"
+	"github.com/framedb/framedb/internal/test/testkit/proctest"
 )
 
 // childEnv makes the test binary an agent.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/framedb/framedb/internal/testkit/videotest"
+	"github.com/framedb/framedb/internal/test/testkit/videotest"
 )
 
 // A user of an agent without a cluster mistypes a password, corrects it, records, and cleans up.

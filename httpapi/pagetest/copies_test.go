@@ -3,7 +3,7 @@ package pagetest
 import (
 	"testing"
 
-	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/test/testkit/agenttest"
 )
 
 func TestInstanceViewShowsEachCopy(t *testing.T) {

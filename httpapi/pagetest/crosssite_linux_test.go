@@ -2,7 +2,7 @@ package pagetest
 
 import (
 	"fmt"
-	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/test/testkit/agenttest"
 	"io"
 	"net"
 	"net/http"

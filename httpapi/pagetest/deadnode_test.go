@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/framedb/framedb/internal/testkit/agenttest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/agenttest"
 )
 
 // Without a leader, the stored states stay as they were however long the test takes.
@@ -17,7 +17,7 @@ func TestNothingOnADeadNodeLooksHealthy(t *testing.T) {
 	survivor.Framedb("bucket create corpus --node-tag site --copies 3 --wait 5m", 0)
 	survivor.Framedb("bucket create single --node n2 --wait 5m", 0)
 	survivor.Framedb("cluster create frames --node-tag site --replicas 3 --wait 5m", 0)
-	polltest.Eventually(t, d.CatchUp)
+	testkit.Eventually(t, d.CatchUp)
 
 	// The agents end first, so that no leader sees a server stop.
 	d.Agents[1].Kill()

@@ -10,14 +10,14 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/testkit/apitest"
-	"github.com/framedb/framedb/internal/testkit/proctest"
-	"github.com/framedb/framedb/internal/testkit/redistest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/apitest"
+	"github.com/framedb/framedb/internal/test/testkit/proctest"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 )
 
 func TestForeignPagesNeitherRunNorReadObjects(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	var storeOf func(wire.FrameDBID) *objects.Store
 	api := apitest.StartWith(t, func(cfg *httpapi.Config) { storeOf = cfg.Objects.Store })

@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client"
-	"github.com/framedb/framedb/internal/jobs/jobwire"
-	"github.com/framedb/framedb/internal/testkit/jobtest"
-	"github.com/framedb/framedb/internal/testkit/proctest"
+	"github.com/framedb/framedb/internal/lib/jobwire"
+	"github.com/framedb/framedb/internal/test/testkit/jobtest"
+	"github.com/framedb/framedb/internal/test/testkit/proctest"
 )
 
 func TestPageShowsAJob(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // longSource is a camera with an upright picture, so that the page crops it or adds bars to it.
@@ -164,7 +164,7 @@ func (n *node) recordedStages() {
 // waitFor waits until the agent has the resource at path.
 func (n *node) waitFor(path string) {
 	n.t.Helper()
-	err := polltest.Try(waitTimeout, func() error {
+	err := testkit.Try(waitTimeout, func() error {
 		_, err := n.request("GET", path, http.Header{}, "")
 		return err
 	})

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/framedb/framedb/internal/testkit/proctest"
+	"github.com/framedb/framedb/internal/test/testkit/proctest"
 )
 
 // `framedb open` prints such an address.

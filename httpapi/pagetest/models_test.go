@@ -15,8 +15,8 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/proctest"
-	"github.com/framedb/framedb/internal/testkit/videotest"
+	"github.com/framedb/framedb/internal/test/testkit/proctest"
+	"github.com/framedb/framedb/internal/test/testkit/videotest"
 )
 
 // The cases share a job on a directory, whose function returns what a pipeline of Hugging Face does.

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client"
-	"github.com/framedb/framedb/internal/testkit/agenttest"
-	"github.com/framedb/framedb/internal/testkit/proctest"
+	"github.com/framedb/framedb/internal/test/testkit/agenttest"
+	"github.com/framedb/framedb/internal/test/testkit/proctest"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/framedb/framedb/internal/testkit/agenttest"
-	"github.com/framedb/framedb/internal/testkit/proctest"
+	"github.com/framedb/framedb/internal/test/testkit/agenttest"
+	"github.com/framedb/framedb/internal/test/testkit/proctest"
 )
 
 func TestPageOfAPersonalAgentBeginsWithItsJobs(t *testing.T) {

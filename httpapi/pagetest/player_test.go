@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/framedb/framedb/internal/testkit/videotest"
-	"github.com/framedb/framedb/internal/video/recording"
+	"github.com/framedb/framedb/internal/cameras/recording"
+	"github.com/framedb/framedb/internal/test/testkit/videotest"
 )
 
 // The job has looked at one frame a second, and found something in two of the three.

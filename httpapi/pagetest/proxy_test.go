@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/framedb/framedb/internal/testkit/proctest"
+	"github.com/framedb/framedb/internal/test/testkit/proctest"
 )
 
 // behindFaultyProxy returns the address of the page behind a proxy with a path prefix. The first

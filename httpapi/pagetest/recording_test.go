@@ -10,8 +10,8 @@ import (
 
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/videotest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/videotest"
 )
 
 func TestRecordingsAndVideoObjectsArePlayed(t *testing.T) {
@@ -33,7 +33,7 @@ func TestRecordingsAndVideoObjectsArePlayed(t *testing.T) {
 			return nil
 		}
 	}
-	polltest.Until(t, "the recorder has its group", exists("v1/groups/recording-gate-north"))
+	testkit.Until(t, "the recorder has its group", exists("v1/groups/recording-gate-north"))
 	var stream strings.Builder
 	now := time.Now()
 	for i := range 11 { // the last frame is an hour later, which closes the segment
@@ -43,7 +43,7 @@ func TestRecordingsAndVideoObjectsArePlayed(t *testing.T) {
 	if status, err := n.request("POST", "v1/ingest/gate-north", http.Header{"Content-Type": {wire.ContentFrames}}, stream.String()); status != http.StatusOK {
 		t.Fatal(status, err)
 	}
-	polltest.Until(t, "a segment is stored", exists("v1/recordings/gate-north/ranges"))
+	testkit.Until(t, "a segment is stored", exists("v1/recordings/gate-north/ranges"))
 
 	b.click("List the recorded ranges")
 	b.waitUntil("the range is listed", "visible('.recording tbody button').length > 0")

@@ -15,8 +15,8 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/proctest"
-	"github.com/framedb/framedb/internal/testkit/videotest"
+	"github.com/framedb/framedb/internal/test/testkit/proctest"
+	"github.com/framedb/framedb/internal/test/testkit/videotest"
 )
 
 const adminToken, gateToken = "a-token-that-may-do-all", "a-token-for-the-gate-only"

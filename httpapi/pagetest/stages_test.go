@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client"
-	"github.com/framedb/framedb/internal/testkit/proctest"
+	"github.com/framedb/framedb/internal/test/testkit/proctest"
 )
 
 // consume joins a group until the test ends.

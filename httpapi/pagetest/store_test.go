@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/framedb/framedb/internal/testkit/agenttest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/proctest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/agenttest"
+	"github.com/framedb/framedb/internal/test/testkit/proctest"
 )
 
 const (
@@ -41,7 +41,7 @@ func startStore(t *testing.T) *storeFixture {
 	s.post("v1/clusters?wait=3m", `{"name":"alpha","node_tag":"node-1","replicas":3,"quorum":2,"across_nodes":true,"max_memory":67108864}`)
 	s.post("v1/buckets?wait=3m", `{"name":"archive","node":"n2","size":"1Gi"}`)
 	s.post("v1/sources/gate/mappings", `{"node_tag":"node-1"}`)
-	polltest.Eventually(t, d.CatchUp)
+	testkit.Eventually(t, d.CatchUp)
 	return s
 }
 
@@ -124,7 +124,7 @@ func (s *storeFixture) readOverview() {
 	s.waitUntil("frames have no charts", "visible('.plot').length === 3")
 	s.inspectAsReader("overview")
 
-	polltest.Eventually(s.t, func() error {
+	testkit.Eventually(s.t, func() error {
 		return agenttest.ContainsAll(s.agents[0].Metrics()+s.agents[1].Metrics()+s.agents[2].Metrics(),
 			`framedb_instance_used_bytes{framedb_id="archive",kind="storage"} 1.048576e+06`,
 			`framedb_instance_used_bytes{framedb_id="alpha",kind="memory"}`)
@@ -151,7 +151,7 @@ func (s *storeFixture) readBucket() {
 
 	lines := s.eval("visible('.snippets code')[0].textContent").(string)
 	env := append(os.Environ(), "no_proxy=*", "FRAMEDB_TOKEN_FILE="+agenttest.File(s.t, adminToken))
-	polltest.Eventually(s.t, func() error {
+	testkit.Eventually(s.t, func() error {
 		shell := exec.Command("sh", "-ec", lines)
 		shell.Env = env
 		if out, err := shell.CombinedOutput(); err != nil || !strings.HasSuffix(string(out), "hello\n") {
@@ -268,7 +268,7 @@ func TestUntypedObjectIsDownloaded(t *testing.T) {
 	b.call("Page.setDownloadBehavior", map[string]any{"behavior": "allow", "downloadPath": downloads}, nil)
 
 	// Chromium drops a request when a network interface changes, and a busy agent may answer with an error page.
-	polltest.Eventually(t, func() error {
+	testkit.Eventually(t, func() error {
 		var got struct{ ErrorText string }
 		b.call("Page.navigate", map[string]any{"url": n.url() + object}, &got)
 		if got.ErrorText != "net::ERR_ABORTED" {
@@ -276,7 +276,7 @@ func TestUntypedObjectIsDownloaded(t *testing.T) {
 		}
 		return nil
 	})
-	polltest.Eventually(t, func() error {
+	testkit.Eventually(t, func() error {
 		_, err := os.Stat(filepath.Join(downloads, "clip.mp4"))
 		return err
 	})
@@ -289,7 +289,7 @@ func TestPageNamesADeadNodeFirst(t *testing.T) {
 	d.StartReady()
 	home.Framedb("bucket create corpus", 0)
 	home.Framedb("cluster create frames --node-tag node-1", 0)
-	polltest.Eventually(t, d.CatchUp)
+	testkit.Eventually(t, d.CatchUp)
 
 	// Without a leader, the stored phases stay ready however long the test takes.
 	home.PowerOff()

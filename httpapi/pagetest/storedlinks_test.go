@@ -9,15 +9,14 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/testkit/apitest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/redistest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
-	"github.com/framedb/framedb/internal/testkit/videotest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/apitest"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
+	"github.com/framedb/framedb/internal/test/testkit/videotest"
 )
 
 func TestLinksPlayVideosAndRunNoScripts(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	var storeOf func(wire.FrameDBID) *objects.Store
 	api := apitest.StartWith(t, func(cfg *httpapi.Config) { storeOf = cfg.Objects.Store })
@@ -67,7 +66,7 @@ func (b *browser) openLink(url, js string) {
 	b.t.Helper()
 
 	// Chromium drops a request when a network interface changes.
-	polltest.Eventually(b.t, func() error {
+	testkit.Eventually(b.t, func() error {
 		var got struct{ ErrorText string }
 		b.call("Page.navigate", map[string]any{"url": url}, &got)
 		if got.ErrorText != "" {

@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // finders locate controls as a user would: by their text or accessible name.
@@ -54,7 +54,7 @@ func (b *browser) tryEval(js string) (any, error) {
 
 // eventually polls until done returns true, and reports whether that happened in time.
 func eventually(done func() bool) bool {
-	return polltest.Try(waitTimeout, polltest.Holds(done)) == nil
+	return testkit.Try(waitTimeout, testkit.Holds(done)) == nil
 }
 
 // waitUntil waits until an expression is true.

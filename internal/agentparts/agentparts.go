@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/fleet/placement"
-	"github.com/framedb/framedb/internal/peers/peerauth"
-	"github.com/framedb/framedb/internal/storage/buckets"
-	"github.com/framedb/framedb/internal/storage/copies"
-	"github.com/framedb/framedb/internal/storage/galera"
+	"github.com/framedb/framedb/internal/lib/peerauth"
+	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/copies"
+	"github.com/framedb/framedb/internal/persistent/galera"
+	"github.com/framedb/framedb/internal/routing/placement"
 )
 
 // API is the field Agent of httpapi.Config.

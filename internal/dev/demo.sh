@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The demo of `make run`. It prints each command, and checks each result. agent/demo/DESIGN.md describes its parts.
+# The demo of `make run`. It prints each command, and checks each result. internal/cameras/demo/DESIGN.md describes its parts.
 # It kills a Redis, so it works only with the agent that run.sh has started in this checkout.
 set -euo pipefail
 cd "$(dirname "$0")/../.."

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/framedb/framedb/internal/testkit/proctest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/proctest"
 )
 
 // wantOutput runs a command, and checks whether it fails and that its output matches each pattern.
@@ -30,7 +30,7 @@ func wantOutput(t *testing.T, cmd *exec.Cmd, fails bool, patterns ...string) {
 }
 
 func TestSummaryShowsFailuresAndTimes(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	test := func(body string) *fstest.MapFile {
 		return &fstest.MapFile{Data: []byte("package p\nimport \"testing\"\nfunc TestIt(t *testing.T) {" + body + "}\n")}
 	}
@@ -128,8 +128,8 @@ func TestSummaryCountsLeftOutTests(t *testing.T) {
 func TestSummaryWarnsAboveTheBudget(t *testing.T) {
 	const events = `{"Action":"output","Package":"internal/jobs/schedule","Output":"CPU time: 9000.00 s user, 1,50 s system\n"}
 {"Action":"pass","Package":"internal/jobs/schedule","Elapsed":2}
-{"Action":"output","Package":"internal/video","Output":"CPU time: 1.00 s user, 0.00 s system\n"}
-{"Action":"pass","Package":"internal/video","Elapsed":1}
+{"Action":"output","Package":"internal/cameras/video","Output":"CPU time: 1.00 s user, 0.00 s system\n"}
+{"Action":"pass","Package":"internal/cameras/video","Elapsed":1}
 {"Action":"output","Package":"raftstore","Output":"CPU time: 5000.00 s user, 0.00 s system\n"}
 {"Action":"output","Package":"raftstore","Output":"ok  \traftstore\t(cached)\n"}
 {"Action":"pass","Package":"raftstore"}

@@ -8,12 +8,12 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // newMutable returns a checkout with one commit, and a function that makes the command of `make mutants` for it.
 func newMutable(t *testing.T) (checkout, func(args ...string) *exec.Cmd) {
-	tiertest.Wide(t)
+	testkit.Wide(t)
 	t.Parallel()
 	if _, err := exec.LookPath("bwrap"); err != nil {
 		t.Skip("mutants need bubblewrap, which `make test-wide` installs")

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/framedb/framedb/internal/testkit/proctest"
+	"github.com/framedb/framedb/internal/test/testkit/proctest"
 )
 
 // aptOffering returns an apt-cache that offers these versions.

@@ -116,7 +116,7 @@ class Report:
         if result == "skip" and (left := LEFT_BY_MARK.match(skip_reason(lines))):
             self.left_out[left[1]] += 1
             if self.wide_tests is not None and test.split("/")[0] not in self.wide_tests:
-                self.fail(name, ["No tier runs this test. Call its mark of tiertest in it, so that tiers.py finds it.\n"])
+                self.fail(name, ["No tier runs this test. Call its mark of testkit in it, so that tiers.py finds it.\n"])
             return
 
         self.results[result] += 1

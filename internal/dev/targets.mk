@@ -52,8 +52,8 @@ test-wide: browser sandbox ## Run what the gate leaves out: all tests on Kuberne
 .PHONY: test-sqlite
 test-sqlite: setup ## Run the suites of objects, buckets, links, jobs and backups again, on SQLite
 	@export FRAMEDB_TEST_ENGINE=sqlite; \
-	{ go test -json -vet=off ./internal/storage/buckets ./internal/storage/links ./internal/jobs; \
-	  go test -json -vet=off -run 'TestBackupOfABucket|TestRESTPassesStoreSuiteOnABucket|TestLocalConnection$$' ./internal/storage/backup ./httpapi; } | internal/dev/summarize.py
+	{ go test -json -vet=off ./internal/persistent/buckets ./internal/persistent/links ./internal/jobs; \
+	  go test -json -vet=off -run 'TestBackupOfABucket|TestRESTPassesStoreSuiteOnABucket|TestLocalConnection$$' ./internal/transfer/backup ./httpapi; } | internal/dev/summarize.py
 
 .PHONY: test-go-store test-go-both test-go-system test-go-gate test-go-wide
 test-go-store:
@@ -69,7 +69,7 @@ test-go-wide:
 
 .PHONY: releases
 releases:
-	@internal/dev/step.sh releases "Building the releases" go test -vet=off -count 1 -timeout 0 -run TestReleasesAreBuilt ./internal/testkit/agenttest
+	@internal/dev/step.sh releases "Building the releases" go test -vet=off -count 1 -timeout 0 -run TestReleasesAreBuilt ./internal/test/testkit/agenttest
 
 .PHONY: test-tools
 test-tools: setup
@@ -90,15 +90,15 @@ browser: test-tools
 .PHONY: test-servers
 test-servers: browser ## Run the Go tests on other versions of Redis, on Valkey, MySQL and each ffmpeg, from conda-forge (SERVERS=, PACKAGES=./..., MYSQL=, FFMPEGS=)
 	for server in $(SERVERS); do internal/dev/with-server.sh $$server go test -count 1 -timeout 30m $(PACKAGES); done
-	for server in $(MYSQL); do internal/dev/with-server.sh $$server go test -count 1 -timeout 30m ./internal/storage/sqlstore; done
-	internal/dev/with-server.sh seaweedfs go test -count 1 -tags seaweedfs ./internal/testkit/s3test
-	internal/dev/with-server.sh seaweedfs go test -count 1 -tags seaweedfs -run SeaweedFS ./internal/systemtest/buckets
+	for server in $(MYSQL); do internal/dev/with-server.sh $$server go test -count 1 -timeout 30m ./internal/persistent/sqlstore; done
+	internal/dev/with-server.sh seaweedfs go test -count 1 -tags seaweedfs ./internal/test/testkit/s3test
+	internal/dev/with-server.sh seaweedfs go test -count 1 -tags seaweedfs -run SeaweedFS ./internal/test/system/buckets
 	@$(MAKE) --no-print-directory test-ffmpeg FFMPEG="$(FFMPEGS)"
 
 .PHONY: test-ffmpeg
 test-ffmpeg: setup ## Run the tests of video and recording with the newest ffmpeg from conda-forge (FFMPEG=ffmpeg=7.1)
 	for ffmpeg in $(FFMPEG); do \
-	  internal/dev/with-server.sh $$ffmpeg go test -json -count 1 -vet=off -timeout 60m -parallel 8 ./internal/video ./internal/video/rawjpeg ./internal/video/recording ./actors/recorder | internal/dev/summarize.py; done
+	  internal/dev/with-server.sh $$ffmpeg go test -json -count 1 -vet=off -timeout 60m -parallel 8 ./internal/cameras/video ./internal/cameras/rawjpeg ./internal/cameras/recording ./internal/cameras/recorder | internal/dev/summarize.py; done
 
 .PHONY: test-nginx
 test-nginx: setup python-agent ## Test consumers behind nginx from conda-forge, with the manual's configuration
@@ -122,7 +122,7 @@ test-install: setup ## Run the README, the jobs with models and the tutorial out
 
 .PHONY: test-deploy
 test-deploy: ## Follow the manual with a real Docker and a real systemd, in a lab without a route out (sudo; ENGINES=compose or systemd)
-	@internal/systemtest/deploytest/run.sh $(ENGINES)
+	@internal/test/system/deploytest/run.sh $(ENGINES)
 
 .PHONY: test-tidb
 test-tidb: setup ## Run the tests of persistent instances on the tidb-server in PATH, as root
@@ -131,8 +131,8 @@ test-tidb: setup ## Run the tests of persistent instances on the tidb-server in 
 .PHONY: test-replicated
 test-replicated: setup ## Run the long scenarios of three copies and of moves (sudo), and kill nodes of an external Galera and of SeaweedFS during puts
 	@internal/dev/require.sh /usr/lib/galera/libgalera_smm.so galera-4
-	internal/dev/with-server.sh seaweedfs go test -count 1 -timeout 30m -v -parallel 1 -tags replicated ./internal/systemtest/replicated
-	go test -count 1 -timeout 60m -v -parallel 1 -tags replicated ./internal/systemtest/copies
+	internal/dev/with-server.sh seaweedfs go test -count 1 -timeout 30m -v -parallel 1 -tags replicated ./internal/test/system/replicated
+	go test -count 1 -timeout 60m -v -parallel 1 -tags replicated ./internal/test/system/copies
 
 .PHONY: python
 python: setup python-agent ## Test the Python package alone, with the Python of .python-version
@@ -151,15 +151,15 @@ python-agent:
 
 .PHONY: e2e
 e2e: ## Run the tests on a real Kubernetes of three nodes on this machine (sudo, micromamba; E2E_ARGS="-v -run TestClusterScales")
-	@internal/systemtest/e2e/run.sh $(E2E_ARGS)
+	@internal/test/system/e2e/run.sh $(E2E_ARGS)
 
 .PHONY: e2e-chart
 e2e-chart: ## Install the chart on that Kubernetes, and run a job (as e2e)
-	@E2E_CHART=1 internal/systemtest/e2e/run.sh
+	@E2E_CHART=1 internal/test/system/e2e/run.sh
 
 .PHONY: e2e-slow
 e2e-slow: ## Follow Kubernetes through upgrades, reinstalls, a full disk, and replaced or lost nodes (as e2e, and loop devices; E2E_ARGS=TestName)
-	@E2E_SLOW=1 internal/systemtest/e2e/run.sh $(E2E_ARGS)
+	@E2E_SLOW=1 internal/test/system/e2e/run.sh $(E2E_ARGS)
 
 .PHONY: lint-tools
 lint-tools:
@@ -174,9 +174,9 @@ lint: lint-tools ## Check formatting, go.mod, vet, staticcheck, the client on Wi
 	go vet ./...
 	GOOS=windows go build ./client/...
 	GOOS=darwin go build ./client/...
-	go vet -tags e2e,chart,slow ./internal/systemtest/e2e
-	go vet -tags deploy ./internal/systemtest/deploytest
-	go vet -tags replicated ./internal/systemtest/replicated ./internal/systemtest/copies
+	go vet -tags e2e,chart,slow ./internal/test/system/e2e
+	go vet -tags deploy ./internal/test/system/deploytest
+	go vet -tags replicated ./internal/test/system/replicated ./internal/test/system/copies
 	go run $(STATICCHECK) ./...
 	@internal/dev/lint-scripts.sh
 	go run $(ACTIONLINT)
@@ -185,7 +185,7 @@ lint: lint-tools ## Check formatting, go.mod, vet, staticcheck, the client on Wi
 .PHONY: docs
 docs: ## Generate the references of commands, routes, metrics and the Python API in docs/reference
 	python3 client/python/reference.py
-	go test ./agent ./httpapi ./internal/archtest -run 'Test(Command|Route|Metric)Reference' -update
+	go test ./agent ./httpapi ./internal/test/archtest -run 'Test(Command|Route|Metric)Reference' -update
 
 .PHONY: screenshots
 screenshots: browser python-agent ## Run the tutorial and the manual's detector, and save pictures of the web UI in docs/images
@@ -201,7 +201,7 @@ screenshots: browser python-agent ## Run the tutorial and the manual's detector,
 
 .PHONY: bench
 bench: setup build ## Measure: a table with ratios against named peers (BENCH_ARGS="-h" for its flags)
-	go run ./internal/bench $(BENCH_ARGS)
+	go run ./internal/test/bench $(BENCH_ARGS)
 
 .PHONY: fuzz
 fuzz: setup ## Run each fuzz target for FUZZTIME (10s)
@@ -219,13 +219,13 @@ sandbox:
 
 .PHONY: soak
 soak: setup ## Let programs work for SOAK (1h) while agent, Redis and clients are killed; the models of objects, groups, jobs and clusters as long; the groups' other faults for SOAK_GROUPS (5m)
-	FRAMEDB_TEST_SOAK=$(SOAK) go test -race -count 1 -timeout 0 -v -run TestSystemSurvivesRandomFaults ./internal/soak
-	FRAMEDB_TEST_SOAK=$(SOAK) go test -race -count 1 -timeout 0 -v -parallel 4 -run TestAnswersHoldWhileObjectsChange ./internal/soak/objects
-	FRAMEDB_TEST_SOAK=$(SOAK) go test -race -count 1 -timeout 0 -v -run 'TestGroupsDeliverOrCount|TestFleetDeliversOrCounts' ./internal/soak/groups
-	FRAMEDB_TEST_SOAK=$(SOAK) go test -race -count 1 -timeout 0 -v ./internal/soak/jobs
+	FRAMEDB_TEST_SOAK=$(SOAK) go test -race -count 1 -timeout 0 -v -run TestSystemSurvivesRandomFaults ./internal/test/soak
+	FRAMEDB_TEST_SOAK=$(SOAK) go test -race -count 1 -timeout 0 -v -parallel 4 -run TestAnswersHoldWhileObjectsChange ./internal/test/soak/objects
+	FRAMEDB_TEST_SOAK=$(SOAK) go test -race -count 1 -timeout 0 -v -run 'TestGroupsDeliverOrCount|TestFleetDeliversOrCounts' ./internal/test/soak/groups
+	FRAMEDB_TEST_SOAK=$(SOAK) go test -race -count 1 -timeout 0 -v ./internal/test/soak/jobs
 	$(MAKE) soak-checkpoints
-	FRAMEDB_TEST_SOAK=$(SOAK) go test -race -count 1 -timeout 0 -v ./internal/soak/clusters
-	FRAMEDB_TEST_SOAK=$(SOAK_GROUPS) go test -race -count 1 -timeout 0 -v -parallel 3 -run TestSoak ./actors/groups ./internal/systemtest/consumers ./internal/systemtest/clusters
+	FRAMEDB_TEST_SOAK=$(SOAK) go test -race -count 1 -timeout 0 -v ./internal/test/soak/clusters
+	FRAMEDB_TEST_SOAK=$(SOAK_GROUPS) go test -race -count 1 -timeout 0 -v -parallel 3 -run TestSoak ./internal/cameras/groups ./internal/test/system/consumers ./internal/test/system/clusters
 
 .PHONY: soak-checkpoints
 soak-checkpoints: python-agent ## Run the model of checkpoint directories for SOAK (1h); FRAMEDB_TEST_SEED repeats a run

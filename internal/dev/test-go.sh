@@ -14,7 +14,7 @@ while read -r line; do
   esac
 done <<<"$listed"
 
-# The marks of internal/testkit/tiertest read this.
+# The marks of internal/test/testkit read this.
 case $1 in
   store | test) export FRAMEDB_TEST_WITHOUT=system,wide ;;
   wide) export FRAMEDB_TEST_WITHOUT= ;;

@@ -9,11 +9,11 @@ tidb-server -V | sed -n 1p
 
 failed=0
 run() { go test -count 1 -timeout 30m -run "$2" "./$1" || failed=1; }
-run internal/storage/sqlstore '^TestTiDB(Passes|Handles|Write|Reaches|Listings)|TrailingSpace|ForeignRow'
-run httpapi/internal/s3 ServesS3Clients
-run internal/storage/backup 'RoundTrips|TrailingSpace|DatabaseKill'
-run internal/video/recording .
-run actors/recorder .
+run internal/persistent/sqlstore '^TestTiDB(Passes|Handles|Write|Reaches|Listings)|TrailingSpace|ForeignRow'
+run httpapi/s3 ServesS3Clients
+run internal/transfer/backup 'RoundTrips|TrailingSpace|DatabaseKill'
+run internal/cameras/recording .
+run internal/cameras/recorder .
 run deploy/process 'TestStorage.*TiDB'
-run internal/systemtest/storage RealTiDB
+run internal/test/system/storage RealTiDB
 exit $failed

@@ -10,7 +10,7 @@ changed  the packages that differ from the last landed commit, and their direct 
          The environment variable BASE names another commit. What was left out goes to the standard error.
 
 The last line of "test" and "gate" names the tests of "wide", so that the summary notices one that no tier runs.
-The marks are those of internal/testkit/tiertest. test-go.sh tells them which tests to leave out.
+The marks are those of internal/test/testkit/tier.go. test-go.sh tells them which tests to leave out.
 """
 
 import functools
@@ -23,65 +23,61 @@ from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 
 # It checks the import rules, the exported symbols and the manual's links, so each change concerns it.
-RULES = "internal/archtest"
+RULES = "internal/test/archtest"
 PYTHON = "client/python/"
 # `make test` does not even build these, except SMOKE.
-SYSTEM_FOLDERS = ("deploy/kubernetes", "httpapi/pagetest", "internal/soak", "internal/systemtest")
-SMOKE = "internal/systemtest/smoke"
+SYSTEM_FOLDERS = ("deploy/kubernetes", "httpapi/pagetest", "internal/test/soak", "internal/test/system")
+SMOKE = "internal/test/system/smoke"
 # `make test` leaves jobs, cameras, consumers and our own tools to `make test-quick` and the gate.
 BESIDE_THE_STORE = (
-    "actors/groups",
-    "actors/recorder",
-    "agent/cli/internal/cameras",
-    "agent/cli/internal/jobs",
-    "agent/demo",
-    "httpapi/internal/thumbnail",
-    "internal/archtest",
-    "internal/bench",
-    "internal/fleet",
-    "internal/frames/filerun",
-    "internal/frames/groupstore",
-    "internal/frames/runs",
+    "agent/cli/manifest",
+    "httpapi/thumbnail",
+    "internal/cameras",
     "internal/jobs",
-    "internal/storage/links",
-    "internal/testkit",
-    "internal/video",
+    "internal/memory/groupstore",
+    "internal/persistent/links",
+    "internal/routing/placement",
+    "internal/test/archtest",
+    "internal/test/bench",
+    "internal/test/testkit",
 )
 # The gate leaves the slow tests of cameras, recordings, consumers, runs and placement to `make test-wide`.
 WIDE_FOLDERS = (
-    "actors/groups",
-    "actors/recorder",
-    "internal/fleet/placement",
-    "internal/frames/filerun",
-    "internal/frames/runs",
-    "internal/soak/groups",
-    "internal/systemtest/cameras",
-    "internal/systemtest/consumers",
-    "internal/systemtest/fleet",
-    "internal/systemtest/recordings",
-    "internal/systemtest/runs",
-    "internal/video",
+    "internal/cameras/filerun",
+    "internal/cameras/groups",
+    "internal/cameras/recorder",
+    "internal/cameras/recording",
+    "internal/cameras/runs",
+    "internal/cameras/video",
+    "internal/routing/placement",
+    "internal/test/soak/groups",
+    "internal/test/system/cameras",
+    "internal/test/system/consumers",
+    "internal/test/system/fleet",
+    "internal/test/system/recordings",
+    "internal/test/system/runs",
 )
 # These start first, in this order, so that none of them runs alone at the end.
 LONGEST = (
-    "internal/soak",
-    "internal/systemtest",
+    "internal/test/soak",
+    "internal/test/system",
     "httpapi/pagetest",
-    "internal/video",
-    "actors/groups",
-    "internal/frames/groupstore",
+    "internal/cameras/video",
+    "internal/cameras/groups",
+    "internal/memory/groupstore",
     "internal/jobs",
     "raftstore",
-    "internal/storage",
+    "internal/persistent",
+    "internal/transfer",
     "httpapi",
     "client",
     "actors",
 )
 
 MARKS = {
-    "system": re.compile(r"\btiertest\.Slow\b|\bagenttest\.Release\b"),
-    "gate": re.compile(r"\btiertest\.Gate\b"),
-    "wide": re.compile(r"\btiertest\.Wide\b|\bagenttest\.ReleaseOf\b"),
+    "system": re.compile(r"\btestkit\.Slow\b|\bagenttest\.Release\b"),
+    "gate": re.compile(r"\btestkit\.Gate\b"),
+    "wide": re.compile(r"\btestkit\.Wide\b|\bagenttest\.ReleaseOf\b"),
 }
 TEST_NAME = re.compile(r"(?!TestMain$)(Test|Fuzz|Example)\w*")
 LITERAL_OR_COMMENT = re.compile(r""" "(\\.|[^"\\])*" | '(\\.|[^'\\])*' | `[^`]*` | //.* """, re.VERBOSE)

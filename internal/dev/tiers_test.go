@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/framedb/framedb/internal/testkit/proctest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/proctest"
 )
 
 // checkout is a git repository with a small module whose packages have the names that tiers.py knows.
@@ -27,10 +27,10 @@ func newCheckout(t *testing.T) checkout {
 
 	// Each package imports the one that is named beside it.
 	for name, imported := range map[string]string{
-		"store": "", "other": "", "client": "", "internal/archtest": "",
+		"store": "", "other": "", "client": "", "internal/test/archtest": "",
 		"groups": "store", "handlers": "groups", "api": "handlers", "page": "api",
-		"agent": "groups", "internal/soak/model": "groups",
-		"internal/systemtest/cameras": "groups", "internal/systemtest/smoke": "agent",
+		"agent": "groups", "internal/test/soak/model": "groups",
+		"internal/test/system/cameras": "groups", "internal/test/system/smoke": "agent",
 	} {
 		source := "package p\n"
 		if imported != "" {
@@ -106,17 +106,17 @@ func (c checkout) wantPackages(tier, want string, env ...string) {
 }
 
 func TestChangedChoosesPackagesAndTheirImporters(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	for file, want := range map[string]string{
-		"groups/new.go":              "./agent ./api ./groups ./internal/archtest", // handlers has no tests, and two importers are system tests
-		"store/queue.lua":            "./groups ./internal/archtest ./other ./store",
-		"store/new_test.go":          "./internal/archtest ./store",
-		"store/testdata/ü 1.json":    "./internal/archtest ./store",
-		"agent/new.go":               "./internal/systemtest/smoke ./agent ./internal/archtest",
-		"internal/soak/model/new.go": "./internal/soak/model ./internal/archtest",
-		"store/DESIGN.md":            "./internal/archtest",
-		"client/python/src/init.py":  "./internal/archtest",
+		"groups/new.go":                   "./agent ./api ./groups ./internal/test/archtest", // handlers has no tests, and two importers are system tests
+		"store/queue.lua":                 "./groups ./internal/test/archtest ./other ./store",
+		"store/new_test.go":               "./internal/test/archtest ./store",
+		"store/testdata/ü 1.json":         "./internal/test/archtest ./store",
+		"agent/new.go":                    "./internal/test/system/smoke ./agent ./internal/test/archtest",
+		"internal/test/soak/model/new.go": "./internal/test/soak/model ./internal/test/archtest",
+		"store/DESIGN.md":                 "./internal/test/archtest",
+		"client/python/src/init.py":       "./internal/test/archtest",
 	} {
 		t.Run(file, func(t *testing.T) {
 			t.Parallel()
@@ -132,11 +132,11 @@ func TestChangedNamesWhatItLeavesOut(t *testing.T) {
 	c := newCheckout(t)
 	c.write("go.mod", "module m\n// changed\n")
 	c.write("client/python/src/init.py", "")
-	wantOutput(t, c.script("tiers.py", "changed"), false, "`make test-system`: internal/soak/model internal/systemtest/cameras\n", "`make python`", `\./page\n`)
+	wantOutput(t, c.script("tiers.py", "changed"), false, "`make test-system`: internal/test/soak/model internal/test/system/cameras\n", "`make python`", `\./page\n`)
 }
 
 func TestChangedComparesWithTheLandedCommit(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	c := newCheckout(t)
 	c.write("page/new.go", "package p\n")
@@ -144,26 +144,26 @@ func TestChangedComparesWithTheLandedCommit(t *testing.T) {
 	c.git("mv", "other/uses_test.go", "client/uses_test.go")
 	c.commit()
 
-	c.wantPackages("changed", "./client ./internal/archtest ./other ./page")
+	c.wantPackages("changed", "./client ./internal/test/archtest ./other ./page")
 	c.git("update-ref", "refs/remotes/origin/main", "HEAD~1")
-	c.wantPackages("changed", "./client ./internal/archtest ./other")
-	c.wantPackages("changed", "./internal/archtest", "BASE=HEAD")
+	c.wantPackages("changed", "./client ./internal/test/archtest ./other")
+	c.wantPackages("changed", "./internal/test/archtest", "BASE=HEAD")
 	wantOutput(t, c.script("tiers.py", "changed", "BASE=yesterday"), true, `^BASE: 'yesterday' is not a commit`)
 }
 
 func TestTiersHaveEachPackageOnce(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	c := newCheckout(t)
 
-	const quick = "./internal/systemtest/smoke ./client ./agent ./api ./groups ./internal/archtest ./other ./page ./store"
-	const system = "./internal/soak/model ./internal/systemtest/cameras"
+	const quick = "./internal/test/system/smoke ./client ./agent ./api ./groups ./internal/test/archtest ./other ./page ./store"
+	const system = "./internal/test/soak/model ./internal/test/system/cameras"
 	const later = " `make test-wide` runs: TestPlain"
 	c.wantPackages("test", quick+" 2 tests are left to `make test-system`"+later)
-	c.wantPackages("store", strings.Replace(quick, " ./internal/archtest", "", 1)+
+	c.wantPackages("store", strings.Replace(quick, " ./internal/test/archtest", "", 1)+
 		" 2 tests are left to `make test-system` 1 tests are left to `make test-quick`")
 	c.wantPackages("system", system+" -run=^(TestPlain)$")
-	c.wantPackages("gate", "./internal/soak/model -run=^(TestPlain)$ 1 tests are left to `make test-wide`"+later)
+	c.wantPackages("gate", "./internal/test/soak/model -run=^(TestPlain)$ 1 tests are left to `make test-wide`"+later)
 	c.wantPackages("wide", system+" -run=^(TestPlain)$")
 	wantOutput(t, c.script("tiers.py", "all"), true, `^usage: `)
 }
@@ -177,43 +177,43 @@ var oldest = agenttest.ReleaseOf
 
 func (fx *fixture) upgrade() { oldest(fx.t, 1) }
 
-func TestQuick(t *testing.T) { t.Log('"', "tiertest.Wide") }
+func TestQuick(t *testing.T) { t.Log('"', "testkit.Wide") }
 
-// Unlike TestQuick, it calls tiertest.Slow.
-func TestSlow(t *testing.T) { tiertest.Slow(t) }
+// Unlike TestQuick, it calls testkit.Slow.
+func TestSlow(t *testing.T) { testkit.Slow(t) }
 
 func TestLatest(t *testing.T) { agenttest.Release(t) }
 
 func TestOldest(t *testing.T) { newFixture(t).upgrade() }
 
-func FuzzWide(f *testing.F) { tiertest.Wide(f) }
+func FuzzWide(f *testing.F) { testkit.Wide(f) }
 `)
 
-	c.wantPackages("system", "./internal/soak/model ./internal/systemtest/cameras ./store -run=^(TestLatest|TestPlain|TestSlow)$")
-	c.wantPackages("wide", "./internal/soak/model ./internal/systemtest/cameras ./store -run=^(FuzzWide|TestLatest|TestOldest|TestPlain|TestSlow)$")
+	c.wantPackages("system", "./internal/test/soak/model ./internal/test/system/cameras ./store -run=^(TestLatest|TestPlain|TestSlow)$")
+	c.wantPackages("wide", "./internal/test/soak/model ./internal/test/system/cameras ./store -run=^(FuzzWide|TestLatest|TestOldest|TestPlain|TestSlow)$")
 }
 
 func TestGoScriptRunsEachMarkInItsTier(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	c := checkout{t, t.TempDir()}
-	marks, err := os.ReadFile("../testkit/tiertest/tiertest.go")
+	marks, err := os.ReadFile("../test/testkit/tier.go")
 	if err != nil {
 		t.Fatal(err)
 	}
 	c.write("go.mod", "module m\n\ngo 1.27\n")
-	c.write("tiertest/tiertest.go", string(marks))
+	c.write("testkit/tier.go", string(marks))
 	c.write("p/p_test.go", strings.Join([]string{
-		`package p; import ("m/tiertest"; "testing")`,
+		`package p; import ("m/testkit"; "testing")`,
 		`func TestQuick(t *testing.T) {}`,
-		`func TestSlow(t *testing.T) { tiertest.Slow(t) }`,
-		`func TestWide(t *testing.T) { tiertest.Wide(t) }`,
+		`func TestSlow(t *testing.T) { testkit.Slow(t) }`,
+		`func TestWide(t *testing.T) { testkit.Wide(t) }`,
 	}, "\n"))
-	c.write("internal/video/p_test.go", strings.Join([]string{
-		`package p; import ("m/tiertest"; "testing")`,
+	c.write("internal/cameras/video/p_test.go", strings.Join([]string{
+		`package p; import ("m/testkit"; "testing")`,
 		`func TestFrame(t *testing.T) {}`,
-		`func TestCamera(t *testing.T) { tiertest.Slow(t) }`,
-		`func TestUpgrade(t *testing.T) { tiertest.Slow(t); tiertest.Gate(t) }`,
+		`func TestCamera(t *testing.T) { testkit.Slow(t) }`,
+		`func TestUpgrade(t *testing.T) { testkit.Slow(t); testkit.Gate(t) }`,
 	}, "\n"))
 
 	passed := regexp.MustCompile(`--- PASS: Test(\w+)`)
@@ -235,7 +235,7 @@ func TestGoScriptRunsEachMarkInItsTier(t *testing.T) {
 }
 
 func TestGoScriptLosesNoTestAndNoFailure(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	c := newCheckout(t)
 	c.write("store/memory_test.go", "//go:build !race\n\npackage p\n\nfunc TestMemory() {}\nfunc helper() {}\nfunc FuzzSize() {}\n")
@@ -252,11 +252,11 @@ func TestGoScriptLosesNoTestAndNoFailure(t *testing.T) {
 	}
 
 	const cpu = `\nCPU time: [^\n]*\n`
-	const system = `-run=\^\(TestPlain\)\$ \./internal/soak/model \./internal/systemtest/cameras` + cpu + `$`
+	const system = `-run=\^\(TestPlain\)\$ \./internal/test/soak/model \./internal/test/system/cameras` + cpu + `$`
 	wantOutput(t, script("system", "", ""), false, `^cgo=0 test [^\n]* -p 3 `+system)
 	wantOutput(t, script("system", "1", ""), false, `^cgo=1 test [^\n]* -race [^\n]* `+system)
 
-	const leftOut, quick = `^2 tests are left [^\n]*\n[^\n]* runs: TestPlain\n`, `\./internal/systemtest/smoke \./client [^\n]* \./store` + cpu
+	const leftOut, quick = `^2 tests are left [^\n]*\n[^\n]* runs: TestPlain\n`, `\./internal/test/system/smoke \./client [^\n]* \./store` + cpu
 	wantOutput(t, script("test", "", ""), false, leftOut+`cgo=0 test [^\n]* -p 3 `+quick+`$`)
 
 	const withoutDetector = `cgo=0 test [^\n]* -p 3 -run \^\(TestMemory\|FuzzSize\)\$ \./store` + cpu + `$`

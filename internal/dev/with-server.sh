@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # with-server.sh PACKAGE COMMAND... runs a command with a Redis, Valkey, MySQL, ffmpeg, nginx, SeaweedFS, MinIO or mc from
 # conda-forge in place of the system's. PACKAGE is a conda specification, such as redis-server=8.8. MySQL replaces
-# the servers of internal/testkit/mysqltest; the process driver starts no MySQL.
+# the servers of internal/test/testkit/mysqltest; the process driver starts no MySQL.
 set -euo pipefail
 [ $# -ge 2 ] || { echo "usage: with-server.sh PACKAGE COMMAND..." >&2; exit 2; }
 command -v micromamba >/dev/null || { echo "micromamba is missing: install it, to get $1 from conda-forge" >&2; exit 1; }

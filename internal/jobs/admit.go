@@ -14,8 +14,8 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/notes"
+	"github.com/framedb/framedb/internal/lib/jobwire"
 )
 
 // memberTimeout is how long a bucket of a set may take to answer before the others are asked.

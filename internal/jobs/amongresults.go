@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/jobs/jobwire"
-	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/lib/jobwire"
+	"github.com/framedb/framedb/internal/persistent/bodies"
 )
 
 // No job can take a user's object below results/, because its key reads as that of a result. So a job on the

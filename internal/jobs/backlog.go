@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/storage/caller"
+	"github.com/framedb/framedb/internal/lib/caller"
 )
 
 // Backlog is the work that a worker would find now.

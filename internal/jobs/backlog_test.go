@@ -10,7 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs"
-	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 func TestBacklog(t *testing.T) {
@@ -33,7 +33,7 @@ func (fx *fixture) serviceWithLinks() *jobs.Service {
 }
 
 func (fx *fixture) backlogWithin(s *jobs.Service, scope jobs.Scope) (backlog jobs.Backlog, err error) {
-	polltest.Eventually(fx.t, func() error {
+	testkit.Eventually(fx.t, func() error {
 		backlog, err = s.Backlog(fx.t.Context(), jobs.ID{Bucket: "corpus", Name: "upper"}, scope)
 		if strings.Contains(fmt.Sprint(err), "is being counted") {
 			return err

@@ -9,8 +9,8 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/storage/bodies"
-	"github.com/framedb/framedb/internal/storage/listing"
+	"github.com/framedb/framedb/internal/lib/listing"
+	"github.com/framedb/framedb/internal/persistent/bodies"
 )
 
 const (

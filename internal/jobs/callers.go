@@ -5,9 +5,9 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/notes"
-	"github.com/framedb/framedb/internal/storage/caller"
+	"github.com/framedb/framedb/internal/lib/caller"
+	"github.com/framedb/framedb/internal/lib/jobwire"
 )
 
 // On a personal agent, the workers of one job on S3 may have different credentials. A failure counts for all of

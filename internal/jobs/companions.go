@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/storage/bodies"
-	"github.com/framedb/framedb/internal/storage/objectdir"
+	"github.com/framedb/framedb/internal/lib/objectdir"
+	"github.com/framedb/framedb/internal/persistent/bodies"
 )
 
 // companionFinder returns a function that reports whether an input of a job on frames belongs to a video among its

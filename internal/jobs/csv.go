@@ -9,9 +9,9 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/resultcsv"
-	"github.com/framedb/framedb/internal/storage/buckets"
+	"github.com/framedb/framedb/internal/lib/jobwire"
+	"github.com/framedb/framedb/internal/persistent/buckets"
 )
 
 // CSVSummary is what a reader should know of a CSV file.

@@ -10,9 +10,9 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/jobs/jobwire"
-	"github.com/framedb/framedb/internal/personal"
-	"github.com/framedb/framedb/internal/storage/dirbucket"
+	"github.com/framedb/framedb/internal/lib/jobwire"
+	"github.com/framedb/framedb/internal/lib/personal"
+	"github.com/framedb/framedb/internal/persistent/dirbucket"
 )
 
 // isOnDirectory reports whether a job is a step on a directory that programs name by its path.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/persistent/bodies"
 )
 
 // renewedAtOnce is how many small results share a transaction.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/lib/findings"
 )
 
 // Findings returns a notice for each job of this coordinator that follows its folder and has failed objects.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/lib/jobwire"
 )
 
 func TestChangedFunction(t *testing.T) {

@@ -13,17 +13,16 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/jobs/jobwire"
-	"github.com/framedb/framedb/internal/storage/buckets"
-	"github.com/framedb/framedb/internal/testkit/apitest"
-	"github.com/framedb/framedb/internal/testkit/buckettest"
-	"github.com/framedb/framedb/internal/testkit/jobtest"
-	"github.com/framedb/framedb/internal/testkit/leaktest"
-	"github.com/framedb/framedb/internal/testkit/mysqltest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/lib/jobwire"
+	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/apitest"
+	"github.com/framedb/framedb/internal/test/testkit/buckettest"
+	"github.com/framedb/framedb/internal/test/testkit/jobtest"
+	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
 )
 
-func TestMain(m *testing.M) { leaktest.Main(m) }
+func TestMain(m *testing.M) { testkit.RunAndCheckLeaks(m) }
 
 func must(t testing.TB, err error) {
 	t.Helper()
@@ -133,7 +132,7 @@ func (fx *fixture) status(job string) wire.Job {
 
 func (fx *fixture) awaitStatus(job string, holds func(wire.Job) bool) {
 	fx.t.Helper()
-	polltest.Eventually(fx.t, func() error {
+	testkit.Eventually(fx.t, func() error {
 		if status := fx.status(job); !holds(status) {
 			return fmt.Errorf("the job is %+v", status)
 		}

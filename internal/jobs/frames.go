@@ -5,7 +5,7 @@ import (
 	"regexp"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/lib/jobwire"
 )
 
 // A job with Frames has workers that decode its objects. The agent only keeps them from mixing two rates or sizes.

@@ -3,7 +3,7 @@ package jobs
 import (
 	"time"
 
-	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/persistent/bodies"
 )
 
 // maxChases is how many passes may find that objects have changed again. An object that is replaced

@@ -6,10 +6,10 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/jobs/jobwire"
-	"github.com/framedb/framedb/internal/storage/bodies"
-	"github.com/framedb/framedb/internal/storage/objectdir"
-	"github.com/framedb/framedb/internal/video/recording"
+	"github.com/framedb/framedb/internal/cameras/recording"
+	"github.com/framedb/framedb/internal/lib/jobwire"
+	"github.com/framedb/framedb/internal/lib/objectdir"
+	"github.com/framedb/framedb/internal/persistent/bodies"
 )
 
 // The metadata of results and failures.

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/framedb/framedb/internal/predictions"
+	"github.com/framedb/framedb/internal/lib/predictions"
 )
 
 // LabelCount counts the results that have a label. Each counts once, with its best score for that label,

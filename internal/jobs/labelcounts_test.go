@@ -5,7 +5,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/framedb/framedb/internal/predictions"
+	"github.com/framedb/framedb/internal/lib/predictions"
 )
 
 func hasLabel(result []byte, label string) bool {

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/internal/jobs/forms"
-	"github.com/framedb/framedb/internal/predictions"
-	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/lib/predictions"
+	"github.com/framedb/framedb/internal/persistent/bodies"
 )
 
 // mayHaveLabels spares a search the large results that are known to have none.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/framedb/framedb/internal/predictions"
+	"github.com/framedb/framedb/internal/lib/predictions"
 )
 
 func TestLabelsAreFoundInEachForm(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/jobs/jobwire"
-	"github.com/framedb/framedb/internal/testkit/linktest"
+	"github.com/framedb/framedb/internal/lib/jobwire"
+	"github.com/framedb/framedb/internal/test/testkit/linktest"
 )
 
 func TestJobOnALink(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/jobs/jobwire"
-	"github.com/framedb/framedb/internal/storage/dirbucket"
+	"github.com/framedb/framedb/internal/lib/jobwire"
+	"github.com/framedb/framedb/internal/persistent/dirbucket"
 )
 
 // directoryOf returns the path that a job's folder shows, if it is a job on a directory. Otherwise it returns "".

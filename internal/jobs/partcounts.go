@@ -10,7 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/schedule"
-	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/persistent/bodies"
 )
 
 // Only workers can count rows and frames. Each result, failure and save records its worker's latest count, so a

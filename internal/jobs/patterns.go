@@ -9,8 +9,8 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/storage/objectdir"
-	"github.com/framedb/framedb/internal/text/glob"
+	"github.com/framedb/framedb/internal/lib/glob"
+	"github.com/framedb/framedb/internal/lib/objectdir"
 )
 
 // maxPatterns bounds each list of patterns.

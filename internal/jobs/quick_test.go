@@ -13,10 +13,10 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs"
-	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/schedule"
-	"github.com/framedb/framedb/internal/storage/bodies"
-	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/lib/jobwire"
+	"github.com/framedb/framedb/internal/persistent/bodies"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 func TestJobWithQuickCalls(t *testing.T) {
@@ -155,7 +155,7 @@ func quickJobAdmitsGroups(fx *fixture) {
 	}
 
 	isStored := func(name string) bool { return fx.exists("corpus/results/upper/docs/" + name) }
-	polltest.Until(fx.t, "each result is stored or refused", polltest.Holds(func() bool {
+	testkit.Until(fx.t, "each result is stored or refused", testkit.Holds(func() bool {
 		return isStored("a") && isStored("b") && isStored("z") && (hasRefusedAlone.Load() || isStored("large"))
 	}))
 	fx.wantResults("corpus/upper", want)

@@ -15,9 +15,9 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs"
-	"github.com/framedb/framedb/internal/jobs/jobwire"
-	"github.com/framedb/framedb/internal/storage/bodies"
-	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/lib/jobwire"
+	"github.com/framedb/framedb/internal/persistent/bodies"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 func TestJobTrustsNoOldListing(t *testing.T) {
@@ -93,7 +93,7 @@ func (fx *fixture) pipeTo(s *jobs.Service, scope jobs.Scope, hello jobwire.Hello
 func (fx *fixture) pipeWithRoom(s *jobs.Service, scope jobs.Scope, hello jobwire.Hello,
 	checkRoom func(size int64) error) (send func(jobwire.Message), receive func() *jobwire.Message) {
 	ours, theirs := net.Pipe()
-	ours.SetDeadline(time.Now().Add(polltest.Timeout))
+	ours.SetDeadline(time.Now().Add(testkit.PollTimeout))
 	fx.t.Cleanup(func() { ours.Close() })
 
 	go s.Serve(fx.t.Context(), jobs.Worker{
@@ -213,7 +213,7 @@ func TestJobStatusHidesAPauseBeyondTheToken(t *testing.T) {
 		send, next := fx.join(s, jobwire.Hello{})
 		send(jobwire.Message{Op: jobwire.OpReturn, ID: next().ID, Message: "recordings/vault cannot be read"})
 
-		polltest.Eventually(fx.t, func() error {
+		testkit.Eventually(fx.t, func() error {
 			job, err := s.Status(fx.t.Context(), upper, jobs.Scope{})
 			if err != nil || !strings.Contains(job.Paused, "vault") {
 				return fmt.Errorf("got %+v and %v, want the worker's reason", job, err)

@@ -11,9 +11,9 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/notes"
-	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/lib/jobwire"
+	"github.com/framedb/framedb/internal/persistent/bodies"
 )
 
 // hashOfLine finds the answer that a line of a save or a result is about.

@@ -12,7 +12,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/jobs/schedule"
-	"github.com/framedb/framedb/internal/storage/caller"
+	"github.com/framedb/framedb/internal/lib/caller"
 )
 
 // A restorer assigns restorePage inputs at once, and its worker holds up to restoreWindow.

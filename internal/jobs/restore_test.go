@@ -3,7 +3,7 @@ package jobs_test
 import (
 	"testing"
 
-	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/lib/jobwire"
 )
 
 func TestJobWithShardsAndRestores(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/jobs/jobwire"
-	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/lib/jobwire"
+	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -159,7 +159,7 @@ func testFollowerTriesFailuresAgain(fx *fixture) {
 		for range 3 {
 			w.Send(jobwire.Message{Op: jobwire.OpFail, ID: w.take().ID})
 		}
-		polltest.Until(fx.t, "the failure is stored", polltest.Holds(func() bool {
+		testkit.Until(fx.t, "the failure is stored", testkit.Holds(func() bool {
 			page := decode[objects.Page](fx, http.MethodGet, "/v1/framedbs/corpus/objects?prefix=results/upper.failed/", "")
 			if len(page.Objects) == 1 {
 				record = page.Objects[0]
@@ -182,7 +182,7 @@ func testFollowerTriesFailuresAgain(fx *fixture) {
 	}
 
 	record := failNow(objects.Info{})
-	polltest.Until(fx.t, "the status has a notice", polltest.Holds(func() bool {
+	testkit.Until(fx.t, "the status has a notice", testkit.Holds(func() bool {
 		return strings.Contains(string(fx.call(http.MethodGet, "/v1/findings", "")), "job upper of corpus has 1 failed object")
 	}))
 
@@ -199,7 +199,7 @@ func testFollowerTriesFailuresAgain(fx *fixture) {
 func (fx *fixture) putLater(name, text string) {
 	fx.t.Helper()
 	before := time.Now().UnixMilli() // times have milliseconds, by this machine's clock
-	polltest.Eventually(fx.t, polltest.Holds(func() bool { return time.Now().UnixMilli() > before+1 }))
+	testkit.Eventually(fx.t, testkit.Holds(func() bool { return time.Now().UnixMilli() > before+1 }))
 	fx.put(name, text)
 }
 

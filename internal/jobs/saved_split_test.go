@@ -3,7 +3,7 @@ package jobs
 import (
 	"testing"
 
-	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/lib/jobwire"
 )
 
 func TestSplitSavesCutsNoLine(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/predictions"
+	"github.com/framedb/framedb/internal/lib/predictions"
 )
 
 // One step of a search ends at the first of these bounds.

@@ -9,12 +9,12 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/functions"
-	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/jobs/schedule"
 	"github.com/framedb/framedb/internal/jobs/session"
-	"github.com/framedb/framedb/internal/personal"
-	"github.com/framedb/framedb/internal/storage/caller"
+	"github.com/framedb/framedb/internal/lib/caller"
+	"github.com/framedb/framedb/internal/lib/jobwire"
+	"github.com/framedb/framedb/internal/lib/personal"
 )
 
 // Worker is the connection of a worker, after its upgrade.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/framedb/framedb/internal/jobs/functions"
-	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/lib/jobwire"
 )
 
 func (w *workerControl) CompareFunction(ctx context.Context) *jobwire.Message {

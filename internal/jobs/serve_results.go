@@ -11,14 +11,14 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/cameras/recording"
 	"github.com/framedb/framedb/internal/jobs/functions"
-	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/schedule"
 	"github.com/framedb/framedb/internal/jobs/session"
-	"github.com/framedb/framedb/internal/storage/bodies"
-	"github.com/framedb/framedb/internal/storage/buckets"
-	"github.com/framedb/framedb/internal/text/units"
-	"github.com/framedb/framedb/internal/video/recording"
+	"github.com/framedb/framedb/internal/lib/jobwire"
+	"github.com/framedb/framedb/internal/lib/units"
+	"github.com/framedb/framedb/internal/persistent/bodies"
+	"github.com/framedb/framedb/internal/persistent/buckets"
 )
 
 // workerResults gives a worker's results their keys and metadata, and stores them.

@@ -19,11 +19,11 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/jobs/keysource"
 	"github.com/framedb/framedb/internal/jobs/notes"
-	"github.com/framedb/framedb/internal/storage/bodies"
-	"github.com/framedb/framedb/internal/storage/buckets"
-	"github.com/framedb/framedb/internal/storage/links"
+	"github.com/framedb/framedb/internal/persistent/bodies"
+	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/keysource"
+	"github.com/framedb/framedb/internal/persistent/links"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

@@ -10,10 +10,10 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/jobs/jobwire"
-	"github.com/framedb/framedb/internal/testkit/buckettest"
-	"github.com/framedb/framedb/internal/testkit/jobtest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/lib/jobwire"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/buckettest"
+	"github.com/framedb/framedb/internal/test/testkit/jobtest"
 )
 
 func TestJobOnASetMissesNothing(t *testing.T) {
@@ -115,7 +115,7 @@ func testDeadBucketHoldsUpNoFailure(fx *fixture) {
 	}
 
 	failure := strings.Replace(failureOf("docs/bad"), "corpus", "site-b", 1)
-	polltest.Until(fx.t, "the failure is stored", polltest.Holds(func() bool { return fx.exists(failure) }))
+	testkit.Until(fx.t, "the failure is stored", testkit.Holds(func() bool { return fx.exists(failure) }))
 }
 
 func testStatusNamesADeadBucket(fx *fixture) {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/lib/jobwire"
 )
 
 // allowShard gives a worker's definition the shard of its hello.

@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/jobs/schedule"
 	"github.com/framedb/framedb/internal/jobs/session"
-	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/lib/jobwire"
+	"github.com/framedb/framedb/internal/persistent/bodies"
 )
 
 // newFrozenService has databases that never answer.

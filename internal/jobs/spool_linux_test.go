@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/framedb/framedb/internal/jobs"
-	"github.com/framedb/framedb/internal/jobs/jobwire"
-	"github.com/framedb/framedb/internal/storage/buckets"
-	"github.com/framedb/framedb/internal/testkit/noisetest"
+	"github.com/framedb/framedb/internal/lib/jobwire"
+	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 func TestResultNeedsNoRoomInASpool(t *testing.T) {
@@ -54,7 +54,7 @@ func (fx *fixture) breakableSpool() func() {
 func (fx *fixture) wantStoredOnce(parts int, midway func()) {
 	fx.putDocs("a")
 	send, receive := fx.pipeTo(fx.secondService(func(string) {}), jobs.Scope{}, docs)
-	result := noisetest.Bytes("result", parts*jobwire.MaxData)
+	result := testkit.Noise("result", parts*jobwire.MaxData)
 
 	m := receive()
 	for m.Op != jobwire.OpItem {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/jobs/keysource"
 	"github.com/framedb/framedb/internal/jobs/notes"
+	"github.com/framedb/framedb/internal/persistent/keysource"
 )
 
 // maxStopCause bounds the part of definition.Stopped that comes from the function.

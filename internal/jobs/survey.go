@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/storage/objectdir"
+	"github.com/framedb/framedb/internal/lib/objectdir"
 )
 
 // survey is what a listing of one bucket has found beside a job's inputs. It does not change after that listing.

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/storage/objectdir"
+	"github.com/framedb/framedb/internal/lib/objectdir"
 )
 
 // maxWarnings bounds the patterns that a job's progress names.

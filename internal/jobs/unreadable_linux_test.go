@@ -19,14 +19,13 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/storage/buckets"
-	"github.com/framedb/framedb/internal/storage/s3client"
-	"github.com/framedb/framedb/internal/testkit/apitest"
-	"github.com/framedb/framedb/internal/testkit/linktest"
-	"github.com/framedb/framedb/internal/testkit/mysqltest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/s3test"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/s3client"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/apitest"
+	"github.com/framedb/framedb/internal/test/testkit/linktest"
+	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/test/testkit/s3test"
 )
 
 // The objects below corpus/docs/ of a place. Each is larger than one piece of a read.
@@ -161,7 +160,7 @@ func bodiesOnDisk(fx *fixture) breaker {
 }
 
 func runPlaces(t *testing.T, test func(*fixture, breaker)) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	database := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0")
 
@@ -190,7 +189,7 @@ func (fx *fixture) watchFindings() (await func(words string)) {
 
 	return func(words string) {
 		fx.t.Helper()
-		polltest.Eventually(fx.t, func() error {
+		testkit.Eventually(fx.t, func() error {
 			got := slices.Concat(monitor.Findings(), fx.Buckets.Links().Findings())
 			if (words == "" && len(got) == 0) || (words != "" && len(got) == 1 && strings.Contains(got[0].What, words)) {
 				return nil

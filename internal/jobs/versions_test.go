@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/lib/jobwire"
 )
 
 const failedLine, answeredLine = `{"hash":"1","failed":true}` + "\n", `{"hash":"1","value":1}` + "\n"

@@ -6,9 +6,9 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/schedule"
-	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/lib/jobwire"
+	"github.com/framedb/framedb/internal/persistent/bodies"
 )
 
 // candidate is an input with all that the job has stored about it.

@@ -12,7 +12,7 @@ import (
 )
 
 // Copies is the row about the members of a persistent instance with three copies. The store does not
-// read the record or the reports, so the rules of internal/storage/copies can change without Apply.
+// read the record or the reports, so the rules of internal/persistent/copies can change without Apply.
 // Only agents get the row, because the record has a key.
 type Copies struct {
 	ID wire.FrameDBID `json:"framedb_id"`

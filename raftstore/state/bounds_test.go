@@ -11,14 +11,14 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
 // TestHistoryIsBoundedInBytes: rows of 60 KiB, 1,200 times, are
 // 69 MiB once, and as changes and results three times that.
 func TestHistoryIsBoundedInBytes(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	l := populated(t)
 	before := liveHeap()
 	pad := strings.Repeat("a", 60_000)

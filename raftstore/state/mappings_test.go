@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -91,7 +91,7 @@ func compare(t *rapid.T, want, got []state.Result) {
 // TestBatchesExpireRequestsLikeSingleCommands has more requests than are
 // remembered by age alone, old and new ones in one batch.
 func TestBatchesExpireRequestsLikeSingleCommands(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	one, two := newLog(), newLog()
 	register := state.RegisterNode{Node: wire.Node{Name: "n1"}}
 	must(t, one.do(t, register))

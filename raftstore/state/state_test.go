@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -371,7 +371,7 @@ func TestTruncatedSnapshotIsRefused(t *testing.T) {
 // TestReplicasAgree applies random commands to two states, one of which is
 // replaced by its own snapshot now and then.
 func TestReplicasAgree(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	rapid.Check(t, func(t *rapid.T) {
 		one, two := newLog(), newLog()
 		for range rapid.IntRange(1, 40).Draw(t, "n") {

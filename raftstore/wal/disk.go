@@ -11,7 +11,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/framedb/framedb/internal/disk/atomicfile"
+	"github.com/framedb/framedb/internal/lib/atomicfile"
 )
 
 // disk stores numbered segments. Tests use an implementation that loses unsynced data.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/framedb/framedb/actors/internal/job"
-	"github.com/framedb/framedb/internal/crashlog"
+	"github.com/framedb/framedb/actors/task"
+	"github.com/framedb/framedb/internal/lib/crashlog"
 )
 
 // Actor returns the actor that has one child for each destination in use; see
@@ -22,7 +22,7 @@ type parentActor struct {
 	ctx      context.Context
 	running  *sync.WaitGroup
 	all      *destinations
-	jobs     *job.Jobs
+	jobs     *task.Jobs
 	children map[*destination]*actor.PID
 }
 
@@ -35,7 +35,7 @@ func (p *parentActor) Receive(c actor.Context) {
 	p.jobs.Receive(c)
 	switch c.Message().(type) {
 	case *actor.Started:
-		p.jobs = job.Start(p.ctx, c, p.running)
+		p.jobs = task.Start(p.ctx, c, p.running)
 		root, self := c.ActorSystem().Root, c.Self()
 		p.jobs.Go(func(ctx context.Context) {
 			for {
@@ -66,7 +66,7 @@ func (p *parentActor) reconcile(c actor.Context) {
 	for d, item := range wanted {
 		if p.children[d] == nil {
 			props := actor.PropsFromProducer(func() actor.Actor { return &destinationActor{ctx: p.ctx, running: p.running, destination: d} })
-			p.children[d] = c.SpawnPrefix(props, job.Name(crashlog.Ingest, item))
+			p.children[d] = c.SpawnPrefix(props, task.Name(crashlog.Ingest, item))
 		}
 	}
 }
@@ -76,7 +76,7 @@ type destinationActor struct {
 	ctx         context.Context
 	running     *sync.WaitGroup
 	destination *destination
-	jobs        *job.Jobs
+	jobs        *task.Jobs
 }
 
 func (a *destinationActor) Receive(c actor.Context) {
@@ -85,7 +85,7 @@ func (a *destinationActor) Receive(c actor.Context) {
 		return
 	}
 	a.destination.restart()
-	a.jobs = job.Start(a.ctx, c, a.running)
+	a.jobs = task.Start(a.ctx, c, a.running)
 	a.jobs.Go(func(ctx context.Context) {
 		select {
 		case p := <-a.destination.crashed:

@@ -6,7 +6,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/framedb/framedb/actors/internal/job"
+	"github.com/framedb/framedb/actors/task"
 )
 
 // delivery is the context of one message. It panics if the actor starts a child.
@@ -21,9 +21,9 @@ func (delivery) ActorSystem() *actor.ActorSystem { return &actor.ActorSystem{} }
 
 func TestActorStartsNoChildWhileItStops(t *testing.T) {
 	// The actor has no destinations to list, so a reconciliation panics.
-	parent := &parentActor{jobs: job.Start(t.Context(), delivery{}, new(sync.WaitGroup))}
+	parent := &parentActor{jobs: task.Start(t.Context(), delivery{}, new(sync.WaitGroup))}
 	reconciles := func() bool {
-		return job.Catch(func() { parent.Receive(delivery{message: changed{}}) }) != nil
+		return task.Catch(func() { parent.Receive(delivery{message: changed{}}) }) != nil
 	}
 
 	if !reconciles() {

@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/actors/ingest"
-	"github.com/framedb/framedb/actors/internal/job"
+	"github.com/framedb/framedb/actors/task"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/metadata"
-	"github.com/framedb/framedb/internal/retry"
-	"github.com/framedb/framedb/internal/video"
+	"github.com/framedb/framedb/internal/cameras/video"
+	"github.com/framedb/framedb/internal/lib/retry"
+	"github.com/framedb/framedb/internal/memory/metadata"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -90,7 +90,7 @@ func (i *Intake) runConfirmed(ctx context.Context, f *ingest.Fetcher) {
 	}
 	for await(ctx, true); ctx.Err() == nil; await(ctx, true) {
 		held, lost := context.WithCancel(ctx)
-		job.Run(held, f.Run, func(held context.Context) {
+		task.Run(held, f.Run, func(held context.Context) {
 			await(held, false)
 			lost()
 		})

@@ -10,7 +10,7 @@ import (
 
 	"github.com/framedb/framedb/actors/ingest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -34,7 +34,7 @@ func TestCameraRunsOnlyWhileItsOwnerIsConfirmed(t *testing.T) {
 	defer func() { cancel(); <-done }()
 	for i, cause := range []string{"ffmpeg is not installed on n1", "the leader is unreachable", "ffmpeg is not installed on n1"} {
 		staleness.Store(int64(i%2) * int64(maxStaleness))
-		polltest.Until(t, cause, polltest.Holds(func() bool {
+		testkit.Until(t, cause, testkit.Holds(func() bool {
 			inputs := fx.Inputs()
 			return len(inputs) == 1 && inputs[0].Camera.Cause == cause
 		}))

@@ -7,15 +7,15 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/framedb/framedb/actors/framecache"
 	"github.com/framedb/framedb/actors/ingest"
-	"github.com/framedb/framedb/actors/internal/job"
+	"github.com/framedb/framedb/actors/task"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/clusterpool"
-	"github.com/framedb/framedb/internal/frames/groupstore"
-	"github.com/framedb/framedb/internal/frames/redismaster"
-	"github.com/framedb/framedb/internal/video/recording"
+	"github.com/framedb/framedb/internal/cameras/recording"
+	"github.com/framedb/framedb/internal/memory/clusterpool"
+	"github.com/framedb/framedb/internal/memory/framecache"
+	"github.com/framedb/framedb/internal/memory/groupstore"
+	"github.com/framedb/framedb/internal/memory/redismaster"
 )
 
 // destination lets the writer of one cluster or persistent instance crash alone. After a
@@ -24,13 +24,13 @@ import (
 type destination struct {
 	build   func() ingest.Destination
 	writer  atomic.Pointer[ingest.Destination] // nil between a panic and the restart
-	crashed chan *job.Panic                    // holds a panic until the actor takes it
+	crashed chan *task.Panic                   // holds a panic until the actor takes it
 }
 
 var _ ingest.Destination = (*destination)(nil)
 
 func newDestination(build func() ingest.Destination) *destination {
-	d := &destination{build: build, crashed: make(chan *job.Panic, 1)}
+	d := &destination{build: build, crashed: make(chan *task.Panic, 1)}
 	d.restart()
 	return d
 }
@@ -71,7 +71,7 @@ func (d *destination) StoreAbsent(ctx context.Context, batch frames.Lane) (store
 
 // contain calls f. If f panics, it discards the writer and crashes the actor.
 func (d *destination) contain(f func() error) (err error) {
-	p := job.Catch(func() { err = f() })
+	p := task.Catch(func() { err = f() })
 	if p == nil {
 		return err
 	}

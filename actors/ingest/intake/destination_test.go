@@ -10,11 +10,11 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/framedb/framedb/actors/internal/job"
+	"github.com/framedb/framedb/actors/task"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/crashlog"
-	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/lib/crashlog"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // manualRestarts passes each crashed actor to the test.
@@ -49,7 +49,7 @@ func TestDestinationIsUnavailableUntilItsActorRestarts(t *testing.T) {
 	defer func() { system.Root.StopFuture(parent).Wait() }()
 
 	crashed := <-restarts
-	if part, item := job.Identify(crashed.pid); part != crashlog.Ingest || item.Storage != "archive" {
+	if part, item := task.Identify(crashed.pid); part != crashlog.Ingest || item.Storage != "archive" {
 		t.Errorf("the %s of %v has crashed", part, item)
 	}
 	storeNothing := func() error {
@@ -60,5 +60,5 @@ func TestDestinationIsUnavailableUntilItsActorRestarts(t *testing.T) {
 		t.Errorf("before the restart: %v", err)
 	}
 	crashed.parent.RestartChildren(crashed.pid)
-	polltest.Until(t, "the destination is available", storeNothing)
+	testkit.Until(t, "the destination is available", storeNothing)
 }

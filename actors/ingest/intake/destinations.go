@@ -4,13 +4,13 @@ import (
 	"maps"
 	"sync"
 
-	"github.com/framedb/framedb/actors/framecache"
 	"github.com/framedb/framedb/actors/ingest"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/clusterpool"
-	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/memory/clusterpool"
+	"github.com/framedb/framedb/internal/memory/framecache"
+	"github.com/framedb/framedb/internal/persistent/bodies"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

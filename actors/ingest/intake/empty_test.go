@@ -5,15 +5,15 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/frames"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 )
 
 func TestSmallClusterIsNearlyEmptyUntilItHasData(t *testing.T) {
 	t.Parallel()
 	const maxMemory = 8 << 20
 	servers := redistest.StartCluster(t, 1)
-	cluster := frames.New(frames.Config{Password: redistest.Password, RetryFor: polltest.Timeout}, "c1", servers.Members("c1"))
+	cluster := frames.New(frames.Config{Password: redistest.Password, RetryFor: testkit.PollTimeout}, "c1", servers.Members("c1"))
 	defer cluster.Close()
 
 	to := &clusterDestination{cluster: cluster}

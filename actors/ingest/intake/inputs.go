@@ -11,7 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/actors/ingest"
-	"github.com/framedb/framedb/actors/internal/job"
+	"github.com/framedb/framedb/actors/task"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -110,7 +110,7 @@ func (i *Intake) supervise(ctx context.Context, service *ingest.Service, in inpu
 	if in.Kind == ingest.InputCamera && !in.Camera.Pinned {
 		fetch = func(ctx context.Context) { i.runMovable(ctx, f) }
 	}
-	job.Repeat(ctx, crashPause, fetch, func(p *job.Panic) { log.Error("input crashed; restarting", "in", crashPause, "panic", p) })
+	task.Repeat(ctx, crashPause, fetch, func(p *task.Panic) { log.Error("input crashed; restarting", "in", crashPause, "panic", p) })
 }
 
 // Inputs returns the status of this node's inputs, sorted by source.

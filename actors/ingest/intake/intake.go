@@ -7,14 +7,14 @@ import (
 	"sync"
 	"time"
 
-	"github.com/framedb/framedb/actors/framecache"
 	"github.com/framedb/framedb/actors/ingest"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/fleet/placement"
-	"github.com/framedb/framedb/internal/replication/sentinel"
-	"github.com/framedb/framedb/internal/storage/bodies"
-	"github.com/framedb/framedb/internal/video/demand"
+	"github.com/framedb/framedb/internal/cameras/demand"
+	"github.com/framedb/framedb/internal/memory/framecache"
+	"github.com/framedb/framedb/internal/memory/sentinel"
+	"github.com/framedb/framedb/internal/persistent/bodies"
+	"github.com/framedb/framedb/internal/routing/placement"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

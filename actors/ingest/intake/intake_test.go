@@ -9,13 +9,13 @@ import (
 	"github.com/framedb/framedb/actors/ingest"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/replication/sentinel"
-	"github.com/framedb/framedb/internal/testkit/leaktest"
-	"github.com/framedb/framedb/internal/testkit/storetest"
+	"github.com/framedb/framedb/internal/memory/sentinel"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/storetest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-func TestMain(m *testing.M) { leaktest.Main(m) }
+func TestMain(m *testing.M) { testkit.RunAndCheckLeaks(m) }
 
 // fixture is a store, and an Intake of node n1 over it.
 type fixture struct {

@@ -8,13 +8,13 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/clusterpool"
-	"github.com/framedb/framedb/internal/frames/framewrite"
-	"github.com/framedb/framedb/internal/frames/groupstore"
-	"github.com/framedb/framedb/internal/frames/redismaster"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/redistest"
-	"github.com/framedb/framedb/internal/video/recording"
+	"github.com/framedb/framedb/internal/cameras/recording"
+	"github.com/framedb/framedb/internal/memory/clusterpool"
+	"github.com/framedb/framedb/internal/memory/framewrite"
+	"github.com/framedb/framedb/internal/memory/groupstore"
+	"github.com/framedb/framedb/internal/memory/redismaster"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -133,10 +133,10 @@ func TestDrainWaitsWhileTheRecordersRoomIsUnknown(t *testing.T) {
 
 func TestDrainLearnsOfAStallLongBeforeItGivesUp(t *testing.T) {
 	t.Parallel()
-	cluster := frames.New(frames.Config{Password: redistest.Password, RetryFor: polltest.Timeout}, "c1", redistest.StartCluster(t, 1).Members("c1"))
+	cluster := frames.New(frames.Config{Password: redistest.Password, RetryFor: testkit.PollTimeout}, "c1", redistest.StartCluster(t, 1).Members("c1"))
 	defer cluster.Close()
 	to := &clusterDestination{cluster: cluster, pace: (&destinations{}).newPace()}
-	ctx, cancel := context.WithTimeout(t.Context(), polltest.Timeout)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.PollTimeout)
 	defer cancel()
 
 	// The recorder takes nothing, and its group has room for two more frames.

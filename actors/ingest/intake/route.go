@@ -3,7 +3,7 @@ package intake
 import (
 	"github.com/framedb/framedb/actors/ingest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/metadata"
+	"github.com/framedb/framedb/internal/memory/metadata"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/fleet/placement"
+	"github.com/framedb/framedb/internal/routing/placement"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

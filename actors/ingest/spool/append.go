@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/disk/atomicfile"
+	"github.com/framedb/framedb/internal/lib/atomicfile"
 )
 
 // errClosed is returned by a log that was closed.

@@ -7,7 +7,7 @@ import (
 	"syscall"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/disk/freespace"
+	"github.com/framedb/framedb/internal/lib/freespace"
 )
 
 // File is the subset of file operations that a Log uses.

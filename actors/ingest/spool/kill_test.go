@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // childEnv names the directory in which a process of this test works on a log
@@ -67,7 +67,7 @@ func child(dir string) {
 // again: what it said was appended is drained by it or by the next one, in
 // order, and at most the one batch again that was drained when it died.
 func TestSpoolSurvivesKillAtAnyPoint(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	appended, drained, again := 0, 0, 0 // both count from 0: the next number

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/framedb/framedb/internal/disk/atomicfile"
+	"github.com/framedb/framedb/internal/lib/atomicfile"
 )
 
 // Defaults of Config.

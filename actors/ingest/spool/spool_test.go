@@ -14,8 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/leaktest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 func TestMain(m *testing.M) {
@@ -23,7 +22,7 @@ func TestMain(m *testing.M) {
 		child(os.Getenv(childEnv))
 		return
 	}
-	leaktest.Main(m)
+	testkit.RunAndCheckLeaks(m)
 }
 
 // tb is what testing.TB and *rapid.T have in common.
@@ -276,7 +275,7 @@ func TestAppendAndDrainRunConcurrently(t *testing.T) {
 
 // TestLogMatchesModel checks a log against a list, over restarts, crashes and rewinds.
 func TestLogMatchesModel(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	root := t.TempDir()
 	run := 0

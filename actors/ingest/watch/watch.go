@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/ingest"
-	"github.com/framedb/framedb/internal/disk/netfs"
+	"github.com/framedb/framedb/internal/lib/netfs"
 )
 
 // Timing.

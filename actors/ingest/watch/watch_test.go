@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/framedb/framedb/internal/testkit/leaktest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
-func TestMain(m *testing.M) { leaktest.Main(m) }
+func TestMain(m *testing.M) { testkit.RunAndCheckLeaks(m) }
 
 // folder is a watched directory, with a clock.
 type folder struct {

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/framedb/framedb/actors/framecache"
-	"github.com/framedb/framedb/internal/frames/sharedmem"
-	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/memory/framecache"
+	"github.com/framedb/framedb/internal/memory/sharedmem"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // A consumer keeps seeing the frame with its mark after the key is overwritten.
@@ -43,7 +43,7 @@ func TestConsumedFrameSurvivesOverwrite(t *testing.T) {
 	}
 
 	awaitLoan := func(mark int64) (loan *framecache.Loan) {
-		polltest.Until(t, "a loan", func() error {
+		testkit.Until(t, "a loan", func() error {
 			if loan = lend(reader, mark); loan == nil {
 				return errors.New("there is none")
 			}
@@ -71,7 +71,7 @@ func TestConsumedFrameSurvivesOverwrite(t *testing.T) {
 		t.Error("there is a view of a segment that is not there")
 	}
 	program.Close()
-	polltest.Until(t, "the end of the loan", func() error {
+	testkit.Until(t, "the end of the loan", func() error {
 		if lend(reader, second) != nil {
 			return errors.New("the reader is still known")
 		}

@@ -9,13 +9,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/framedb/framedb/actors/framecache"
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/sharedmem"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/memory/framecache"
+	"github.com/framedb/framedb/internal/memory/sharedmem"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // consume returns what a consumer finds in shared memory under a size of a frame, or nil.
@@ -30,7 +29,7 @@ func (s *cacheFixture) consume(reader uint64, key wire.FrameKey, size string) []
 }
 
 func TestDefaultSharingServesOnlyConsumers(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	s := newCacheFixture(t, 64<<20)
 	s.plane.Write(cam, "tag-a", "c1", `{"groups":true}`)
@@ -45,7 +44,7 @@ func TestDefaultSharingServesOnlyConsumers(t *testing.T) {
 		return frame(n)
 	}
 	var key wire.FrameKey
-	polltest.Until(t, "a frame that comes from its writer", func() error {
+	testkit.Until(t, "a frame that comes from its writer", func() error {
 		written, filled := s.metric("written_total"), s.metric("filled_total")
 		key = put(frames.PutOptions{})
 		if got := s.consume(id, key, "8x8"); got != nil && string(got) != key.Count() {
@@ -76,7 +75,7 @@ func TestFailingWriterCannotCorruptSharedFrames(t *testing.T) {
 	s.set(key.Count(), []byte("1"))
 	s.redis.Do(t.Context(), "PEXPIREAT", key.Count(), int64(2e15))
 	arrives := func(name string) {
-		polltest.Until(t, name, func() error {
+		testkit.Until(t, name, func() error {
 			got := s.consume(id, key, "8x8")
 			if got == nil {
 				return errors.New("the consumer gets a copy")

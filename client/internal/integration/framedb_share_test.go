@@ -6,13 +6,12 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/framedb/framedb/actors/framecache"
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/sharedmem"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/memory/framecache"
+	"github.com/framedb/framedb/internal/memory/sharedmem"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // metric returns a counter or gauge of the frame cache.
@@ -47,7 +46,7 @@ func (s *cacheFixture) text(db *client.FrameDB, opts client.ViewOptions, key str
 }
 
 func TestSharedFramesAreNotReadFromRedis(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	s := newCacheFixture(t, 64<<20)
 	s.plane.Write(cam, "tag-a", "c1", `{"groups":true}`)
@@ -57,7 +56,7 @@ func TestSharedFramesAreNotReadFromRedis(t *testing.T) {
 	// The second frame needs a larger outbox. A writer's copy is served only briefly, so the
 	// test retries on a busy machine.
 	for _, large := range [][]byte{mib('a', 1), mib('b', 2)} {
-		polltest.Until(t, "a frame that comes from its writer", func() error {
+		testkit.Until(t, "a frame that comes from its writer", func() error {
 			n++
 			key, filled := wire.NewFrameKey(cam, 0, 0, n), s.metric("filled_total")
 			s.share(db, key, map[string][]byte{"1x1": []byte(key.Count()), "8x8": large})
@@ -81,12 +80,12 @@ func TestSharedFramesAreNotReadFromRedis(t *testing.T) {
 }
 
 func TestRedisStaysAuthoritativeForSharedFrames(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	s := newCacheFixture(t, 64<<20)
 	db, n := s.open(), uint64(0)
 	shared := func() (key string) {
-		polltest.Until(t, "a writer's frame in shared memory", func() error {
+		testkit.Until(t, "a writer's frame in shared memory", func() error {
 			n++
 			f, written := wire.NewFrameKey(cam, 0, 0, n), s.metric("written_total")
 			key = f.Data("8x8")
@@ -105,7 +104,7 @@ func TestRedisStaysAuthoritativeForSharedFrames(t *testing.T) {
 	}
 	key = shared()
 	s.set(key, []byte("replaced"))
-	polltest.Until(t, "a view of the new value", func() error {
+	testkit.Until(t, "a view of the new value", func() error {
 		if got := s.text(db, client.ViewOptions{}, key); got != "replaced" {
 			return fmt.Errorf("it shows %q", got)
 		}
@@ -113,7 +112,7 @@ func TestRedisStaysAuthoritativeForSharedFrames(t *testing.T) {
 	})
 	shared()
 	s.redis.Del(t.Context(), s.redis.Keys(t.Context(), "*").Val()...)
-	polltest.Until(t, "free memory", func() error {
+	testkit.Until(t, "free memory", func() error {
 		if used := s.metric("used_bytes"); used > 0 {
 			return fmt.Errorf("%v bytes are in use", used)
 		}
@@ -136,7 +135,7 @@ func TestSharedMemoryHidesFramesNotStoredInRedis(t *testing.T) {
 	offer := func(to wire.Endpoint) (offered sharedmem.Offered) {
 		writer := sharedmem.New(s.socket, func() string { return "" })
 		t.Cleanup(writer.Close)
-		polltest.Until(t, "an offer", func() (err error) {
+		testkit.Until(t, "an offer", func() (err error) {
 			offered, err = writer.Offer(t.Context(), "c1", to, []string{key}, [][]byte{[]byte("offered")})
 			return err
 		})

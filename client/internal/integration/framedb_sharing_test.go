@@ -15,15 +15,15 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/redis/go-redis/v9"
 
-	"github.com/framedb/framedb/actors/framecache"
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/sharedmem"
-	"github.com/framedb/framedb/internal/testkit/planetest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/proctest"
-	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/memory/framecache"
+	"github.com/framedb/framedb/internal/memory/sharedmem"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/planetest"
+	"github.com/framedb/framedb/internal/test/testkit/proctest"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 )
 
 // cacheFixture is an agent of this machine with a frame cache, and one source.
@@ -125,7 +125,7 @@ func (s *cacheFixture) open() *client.FrameDB {
 
 // hold connects a program to the frame cache and returns its reader ID.
 func (s *cacheFixture) hold(program *sharedmem.Client) (reader uint64) {
-	polltest.Until(s.t, "a reader's connection", func() (err error) {
+	testkit.Until(s.t, "a reader's connection", func() (err error) {
 		reader, err = program.Hold(s.t.Context())
 		return err
 	})
@@ -154,7 +154,7 @@ func (s *cacheFixture) set(key string, value []byte) {
 func (s *cacheFixture) view(db *client.FrameDB, opts client.ViewOptions, keys ...string) *client.View {
 	s.t.Helper()
 	var view *client.View
-	polltest.Until(s.t, "frames in shared memory", func() error {
+	testkit.Until(s.t, "frames in shared memory", func() error {
 		var err error
 		view, err = db.ViewFrames(s.t.Context(), cam, keys, opts)
 		if err != nil {

@@ -10,9 +10,8 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/redistest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 )
 
 // contentOf returns what a view shows now, "" if the frame is missing, and whether it is
@@ -29,7 +28,7 @@ func (s *cacheFixture) contentOf(db *client.FrameDB, opts client.ViewOptions, ke
 
 // TestViewsFollowFailover: no frame of the former master is seen any more.
 func TestViewsFollowFailover(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	s := newCacheFixtureOf(t, 64<<20, 3)
 	db, key := s.open(), frame(1).Data("8x8")
@@ -37,10 +36,10 @@ func TestViewsFollowFailover(t *testing.T) {
 	s.view(db, client.ViewOptions{}, key).Release()
 	s.servers.Failover()
 	now := s.servers.Master().Client()
-	polltest.Until(t, "the program writes to the new master", func() error {
+	testkit.Until(t, "the program writes to the new master", func() error {
 		return now.Set(t.Context(), key, "after", 0).Err()
 	})
-	polltest.Until(t, "the new master's frame in shared memory", func() error {
+	testkit.Until(t, "the new master's frame in shared memory", func() error {
 		text, shared := s.contentOf(db, client.ViewOptions{}, key)
 		if text != "after" || !shared {
 			return fmt.Errorf("%q, shared: %v", text, shared)
@@ -61,7 +60,7 @@ func TestViewsFollowFailover(t *testing.T) {
 // The agent does not serve cached frames of an unresponsive master, because they may be
 // stale.
 func TestCacheIsBypassedWhenMasterIsUnresponsive(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	s := newCacheFixture(t, 64<<20)
 	db, key := s.open(), frame(1).Data("8x8")
@@ -69,7 +68,7 @@ func TestCacheIsBypassedWhenMasterIsUnresponsive(t *testing.T) {
 	s.view(db, client.ViewOptions{}, key).Release()
 	lend := s.lender()
 	s.servers.Servers[0].Pause()
-	polltest.Until(t, "nothing is served", func() error {
+	testkit.Until(t, "nothing is served", func() error {
 		if loan := lend(key); loan != nil {
 			loan.End()
 			return errors.New("the frame is")
@@ -82,7 +81,7 @@ func TestCacheIsBypassedWhenMasterIsUnresponsive(t *testing.T) {
 
 // Redis stops tracking the keys of a connection that it closes.
 func TestViewsStayCurrentAfterRedisDisconnects(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	s := newCacheFixture(t, 64<<20)
 	db, key := s.open(), frame(1).Data("8x8")
@@ -114,7 +113,7 @@ func TestViewsIgnoreAgentWithDifferentMaster(t *testing.T) {
 	}
 	s.master.Store(other)
 	lend := s.lender()
-	polltest.Until(t, "the agent follows it", func() error {
+	testkit.Until(t, "the agent follows it", func() error {
 		loan := lend(key)
 		if loan == nil {
 			return errors.New("there is no frame")
@@ -134,7 +133,7 @@ func TestViewsIgnoreAgentWithDifferentMaster(t *testing.T) {
 
 // Expired frames disappear for readers even before Redis removes them.
 func TestViewsHideExpiredFrames(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	const life = 50 * time.Millisecond
 	s := newCacheFixture(t, 64<<20)
@@ -151,7 +150,7 @@ func TestViewsHideExpiredFrames(t *testing.T) {
 		}
 		s.contentOf(db, client.ViewOptions{Fresh: true}, key)
 		// Accessing the key would make Redis remove it.
-		polltest.Until(t, "a later frame has expired", func() error {
+		testkit.Until(t, "a later frame has expired", func() error {
 			if s.redis.Exists(t.Context(), later).Val() == 1 {
 				return errors.New("it is there")
 			}
@@ -165,7 +164,7 @@ func TestViewsHideExpiredFrames(t *testing.T) {
 
 // A refused client reads from Redis and tries shared memory again later.
 func TestRefusedClientReadsFromRedis(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	s := newCacheFixture(t, 64<<20)
 	s.refused.Store(true)
@@ -182,7 +181,7 @@ func TestRefusedClientReadsFromRedis(t *testing.T) {
 
 // Held views do not change while frames are overwritten and shared memory is scarce.
 func TestHeldViewsDoNotChange(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	s := newCacheFixture(t, 4<<20)
 	const keys = 8

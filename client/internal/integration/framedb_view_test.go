@@ -7,8 +7,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // mib is n MiB of one letter.
@@ -35,7 +34,7 @@ func TestViewsReadSharedMemory(t *testing.T) {
 
 // TestFreshViewsAreNeverStale: the frame is written again before each call.
 func TestFreshViewsAreNeverStale(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	s := newCacheFixture(t, 256<<20)
 	db, key := s.open(), frame(1).Data("8x8")
@@ -71,7 +70,7 @@ func TestViewsFollowChanges(t *testing.T) {
 	before := s.view(db, client.ViewOptions{}, key)
 	defer before.Release()
 	s.set(key, mib('b', 1))
-	polltest.Until(t, "the new frame", func() error {
+	testkit.Until(t, "the new frame", func() error {
 		view := s.view(db, client.ViewOptions{}, key)
 		defer view.Release()
 		if !bytes.Equal(view.Frames[0].Data, mib('b', 1)) {
@@ -80,7 +79,7 @@ func TestViewsFollowChanges(t *testing.T) {
 		return nil
 	})
 	s.redis.Del(t.Context(), key)
-	polltest.Until(t, "the frame is gone", func() error {
+	testkit.Until(t, "the frame is gone", func() error {
 		view, err := db.ViewFrames(t.Context(), cam, []string{key}, client.ViewOptions{})
 		if err != nil {
 			t.Fatal(err)
@@ -98,7 +97,7 @@ func TestViewsFollowChanges(t *testing.T) {
 
 // Frames stay correct while held views fill the shared memory, and afterwards.
 func TestFullSharedMemoryFallsBackToCopies(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	s := newCacheFixture(t, 8<<20)
 	var keys []string
@@ -138,7 +137,7 @@ func TestFullSharedMemoryFallsBackToCopies(t *testing.T) {
 
 // Views stay valid when the agent stops. Reads use Redis until it is back.
 func TestViewsOutliveTheAgent(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	s := newCacheFixture(t, 64<<20)
 	db, one, two := s.open(), frame(1).Data("8x8"), frame(2).Data("8x8")

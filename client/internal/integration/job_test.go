@@ -20,12 +20,10 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/jobs/jobwire"
-	"github.com/framedb/framedb/internal/testkit/apitest"
-	"github.com/framedb/framedb/internal/testkit/mysqltest"
-	"github.com/framedb/framedb/internal/testkit/noisetest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/lib/jobwire"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/apitest"
+	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
 )
 
 // jobFixture is a job on the real API, with a folder of its own.
@@ -95,7 +93,7 @@ type readFunc func([]byte) (int, error)
 func (f readFunc) Read(p []byte) (int, error) { return f(p) }
 
 func TestJob(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	api := apitest.Start(t)
 	api.Bucket("corpus", mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0"))
@@ -160,7 +158,7 @@ func testJobUnfinished(fx jobFixture) {
 }
 
 func testJobSizes(fx jobFixture) {
-	want := map[string]string{"empty": "", "small": "s", "large": string(noisetest.Bytes("large", jobwire.MaxData+5))}
+	want := map[string]string{"empty": "", "small": "s", "large": string(testkit.Noise("large", jobwire.MaxData+5))}
 	for name, text := range want {
 		fx.put(name, text)
 	}
@@ -372,7 +370,7 @@ func testJobRecall(fx jobFixture) {
 
 		select {
 		case <-shared:
-		case <-time.After(polltest.Timeout):
+		case <-time.After(testkit.PollTimeout):
 			fx.Error("the idle worker has got nothing")
 		}
 		return echo(ctx, item)
@@ -390,7 +388,7 @@ func testJobStreamInWork(fx jobFixture) {
 		// The agent has read the first part when the second has been written.
 		rest := longResult(readFunc(func([]byte) (int, error) {
 			// The coordinator hears of the start a little later than the session.
-			err := polltest.Try(polltest.Timeout, func() error {
+			err := testkit.Try(testkit.PollTimeout, func() error {
 				if status, err := fx.Status(ctx); err != nil || len(status.InWork) != 1 {
 					return fmt.Errorf("got %+v and %v, want an object in work", status, err)
 				}

@@ -8,11 +8,11 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/storage/reststore"
-	"github.com/framedb/framedb/internal/testkit/apitest"
-	"github.com/framedb/framedb/internal/testkit/mysqltest"
-	"github.com/framedb/framedb/internal/testkit/redistest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/apitest"
+	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
+	"github.com/framedb/framedb/internal/transfer/reststore"
 )
 
 // largeFile is more than a file or a writer holds in memory, in bytes.
@@ -21,7 +21,7 @@ const largeFile = 300_000
 // TestObjectsAsFiles runs the tests of FS, Create and All on each kind of store. They share the store
 // one after the other, and each finds it empty.
 func TestObjectsAsFiles(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a := apitest.Start(t)
 	database := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0")

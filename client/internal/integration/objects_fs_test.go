@@ -19,10 +19,10 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/apitest"
-	"github.com/framedb/framedb/internal/testkit/linktest"
-	"github.com/framedb/framedb/internal/testkit/mysqltest"
-	"github.com/framedb/framedb/internal/testkit/noisetest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/apitest"
+	"github.com/framedb/framedb/internal/test/testkit/linktest"
+	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
 )
 
 // oddKeys returns keys with characters that mean something in a URL or in a pattern of Redis.
@@ -57,7 +57,7 @@ func testFSPassesFstest(t *testing.T, s *objects.Store) {
 	putKeys(t, s, keys...)
 	putBytes(t, s, "marker/", nil)
 	putBytes(t, s, "empty", nil)
-	putBytes(t, s, "large", noisetest.Bytes("a", largeFile))
+	putBytes(t, s, "large", testkit.Noise("a", largeFile))
 
 	// For a GlobFS, fstest makes an invalid pattern of the name "[*]". testFSShowsALink has it check Glob.
 	type withoutGlob interface {
@@ -74,7 +74,7 @@ func testFSPassesFstest(t *testing.T, s *objects.Store) {
 
 func testFSShowsALink(t *testing.T, a *apitest.API, database *mysqltest.Server) {
 	origin := linktest.NewOrigin(t)
-	origin.WriteAll(map[string]string{"a b.txt": "one", "2024/large": string(noisetest.Bytes("a", largeFile))})
+	origin.WriteAll(map[string]string{"a b.txt": "one", "2024/large": string(testkit.Noise("a", largeFile))})
 	a.Bucket("linked", database)
 	a.Link("linked", "photos/", origin.Path)
 
@@ -170,7 +170,7 @@ func testFSReportsAMissingInstance(t *testing.T, c *client.Client) {
 }
 
 func testFSServesHTTP(t *testing.T, s *objects.Store) {
-	video := noisetest.Bytes("a", largeFile)
+	video := testkit.Noise("a", largeFile)
 	putBytes(t, s, "video", video)
 	putKeys(t, s, oddKeys()...)
 
@@ -206,9 +206,9 @@ func testFSServesHTTP(t *testing.T, s *objects.Store) {
 }
 
 func testFileKeepsItsVersion(t *testing.T, s *objects.Store) {
-	first := noisetest.Bytes("first", largeFile)
+	first := testkit.Noise("first", largeFile)
 	for change, apply := range map[string]func(objects.Key){
-		"replaced":  func(key objects.Key) { putBytes(t, s, key, noisetest.Bytes("second", largeFile)) },
+		"replaced":  func(key objects.Key) { putBytes(t, s, key, testkit.Noise("second", largeFile)) },
 		"shortened": func(key objects.Key) { putBytes(t, s, key, []byte("short")) },
 		"deleted":   func(key objects.Key) { s.Delete(t.Context(), key, objects.Condition{}) },
 	} {
@@ -238,7 +238,7 @@ func testFileKeepsItsVersion(t *testing.T, s *objects.Store) {
 }
 
 func testFileIsClosedDuringReads(t *testing.T, s *objects.Store) {
-	data := noisetest.Bytes("a", largeFile)
+	data := testkit.Noise("a", largeFile)
 	putBytes(t, s, "large", data)
 	f := openFile(t, s, "large")
 
@@ -278,7 +278,7 @@ func testFSTransfersLittle(t *testing.T, c *client.Client) {
 	defer deleteAll(t, s)
 
 	const size = 1 << 20
-	putBytes(t, s, "folder/large", noisetest.Bytes("a", size))
+	putBytes(t, s, "folder/large", testkit.Noise("a", size))
 	putKeys(t, s, "folder/1", "folder/2", "folder/3")
 	used.bytes.Store(0)
 

@@ -16,10 +16,9 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/testkit/apitest"
-	"github.com/framedb/framedb/internal/testkit/mysqltest"
-	"github.com/framedb/framedb/internal/testkit/noisetest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/apitest"
+	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
 )
 
 // localAgent has tokens, the bucket "corpus" and the persistent instance "archive".
@@ -48,7 +47,7 @@ func (a *localAgent) put(id wire.FrameDBID, key objects.Key, data []byte) object
 }
 
 func TestLocalObject(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a := &localAgent{t: t, folder: t.TempDir()}
 	a.API = apitest.StartWith(t, func(cfg *httpapi.Config) {
@@ -63,7 +62,7 @@ func TestLocalObject(t *testing.T) {
 	database := mysqltest.Start(t)
 	files := a.Bucket("corpus", database)
 	a.Persistent("archive", database)
-	c, data := a.Client(), noisetest.Bytes("a", 300_000)
+	c, data := a.Client(), testkit.Noise("a", 300_000)
 
 	t.Run("keeps its version until it is closed", func(t *testing.T) {
 		for _, id := range []wire.FrameDBID{"corpus", "archive"} {

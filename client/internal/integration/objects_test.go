@@ -18,13 +18,11 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/apitest"
-	"github.com/framedb/framedb/internal/testkit/mysqltest"
-	"github.com/framedb/framedb/internal/testkit/noisetest"
-	"github.com/framedb/framedb/internal/testkit/objecttest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/redistest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/apitest"
+	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/test/testkit/objecttest"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -53,7 +51,7 @@ func wantString(t testing.TB, s *objects.Store, key objects.Key, want string) {
 
 // On this machine a program goes over the servers' own sockets.
 func TestObjectsAreReachedDirectly(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a := apitest.Start(t)
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0")
@@ -80,7 +78,7 @@ func TestObjectsAreReachedDirectly(t *testing.T) {
 }
 
 func TestObjectsGoThroughTheAgentWithoutAPassword(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	far := apitest.StartRemote(t)
 	far.Cluster("mem", redistest.StartCluster(t, 1))
@@ -154,7 +152,7 @@ func TestObjectsRejectBadInstanceOrPassword(t *testing.T) {
 
 // A store follows its instance to a new master or server.
 func TestObjectsFollowInstance(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a := apitest.Start(t)
 	rc := redistest.StartCluster(t, 2)
@@ -175,7 +173,7 @@ func TestObjectsFollowInstance(t *testing.T) {
 	next := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0")
 	s.Kill()
 	a.SetStorageAddress("corpus", next)
-	polltest.Until(t, "the store is at the new server", func() error {
+	testkit.Until(t, "the store is at the new server", func() error {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second) // without, it waits for the former server
 		defer cancel()
 		_, err := corpus.Put(ctx, "k", strings.NewReader("two"), objects.PutOptions{})
@@ -247,7 +245,7 @@ func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
 
 // A client killed during a put leaves the previous object intact and nothing else visible.
 func TestKilledClientLeavesPreviousObject(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a := apitest.Start(t)
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0")
@@ -273,7 +271,7 @@ func TestKilledClientLeavesPreviousObject(t *testing.T) {
 			t.Errorf("%s: list %+v, %v", id, page, err)
 		}
 	}
-	polltest.Until(t, "nothing hidden is left", func() error {
+	testkit.Until(t, "nothing hidden is left", func() error {
 		if _, err := objectsOf(t, c, "corpus").Sweep(t.Context(), objects.SweepAges{}); err != nil {
 			return err
 		}
@@ -321,7 +319,7 @@ func killWhile(t *testing.T, a *apitest.API, id wire.FrameDBID, mib int) {
 
 // Concurrent calls stay within the pool's limit.
 func TestObjectCallsStayWithinPoolLimit(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a := apitest.Start(t)
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0")
@@ -330,7 +328,7 @@ func TestObjectCallsStayWithinPoolLimit(t *testing.T) {
 	var wg sync.WaitGroup
 	for w := range 24 {
 		wg.Go(func() {
-			data := noisetest.Bytes(fmt.Sprint(w), 1<<20)
+			data := testkit.Noise(fmt.Sprint(w), 1<<20)
 			key := objects.Key(fmt.Sprint(w))
 			for range 3 {
 				if _, err := store.Put(t.Context(), key, bytes.NewReader(data), objects.PutOptions{}); err != nil {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/noisetest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 func create(ctx context.Context, t *testing.T, s *objects.Store, key objects.Key, opts objects.PutOptions) *objects.Writer {
@@ -31,7 +31,7 @@ func testWriterStoresAtClose(t *testing.T, s *objects.Store) {
 
 		var want []byte
 		for _, size := range pieces {
-			piece := noisetest.Bytes("a", size)
+			piece := testkit.Noise("a", size)
 			want = append(want, piece...)
 			if n, err := w.Write(piece); n != size || err != nil {
 				t.Fatalf("%v: got %d and %v, want %d", pieces, n, err, size)

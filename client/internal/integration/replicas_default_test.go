@@ -13,7 +13,7 @@ import (
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // defaultWrites returns each kind of write of the Go client, with no option but its timeout.
@@ -114,7 +114,7 @@ func TestDefaultWritesOfTwoMembersWaitWhileTheReplicaIsOnline(t *testing.T) {
 	}
 
 	m.cluster.Servers[1].Kill()
-	polltest.Until(t, "the master misses its replica", polltest.Holds(func() bool {
+	testkit.Until(t, "the master misses its replica", testkit.Holds(func() bool {
 		return strings.Contains(m.master.Info(t.Context(), "replication").Val(), "connected_slaves:0")
 	}))
 	for name, write := range writes {

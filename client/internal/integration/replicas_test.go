@@ -16,14 +16,14 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/replication/replicawait"
-	"github.com/framedb/framedb/internal/storage/redisstore"
-	"github.com/framedb/framedb/internal/storage/reststore"
-	"github.com/framedb/framedb/internal/testkit/apitest"
-	"github.com/framedb/framedb/internal/testkit/planetest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/proctest"
-	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/memory/redisstore"
+	"github.com/framedb/framedb/internal/memory/replicawait"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/apitest"
+	"github.com/framedb/framedb/internal/test/testkit/planetest"
+	"github.com/framedb/framedb/internal/test/testkit/proctest"
+	"github.com/framedb/framedb/internal/test/testkit/redistest"
+	"github.com/framedb/framedb/internal/transfer/reststore"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -187,7 +187,7 @@ func TestReplicaWaitBlocksNoReadAndSurvivesAnInterruption(t *testing.T) {
 		results <- err
 	}()
 
-	polltest.Until(t, "all writes wait", polltest.Holds(func() bool {
+	testkit.Until(t, "all writes wait", testkit.Holds(func() bool {
 		clients := m.master.ClientList(t.Context()).Val()
 		return strings.Count(clients, "cmd=wait") == cap(results)
 	}))
@@ -246,7 +246,7 @@ func TestReplicaWaitRepeatsNoDecrementWithoutAToken(t *testing.T) {
 		_, err := cluster.DecrementWith(t.Context(), "", batch, nil, frames.DecrementOptions{Replicas: 1, ReplicaTimeout: replicawait.MaxTimeout})
 		result <- err
 	}()
-	polltest.Until(t, "the wait is interrupted", polltest.Holds(func() bool { return interruptWaits(t, master) > 0 }))
+	testkit.Until(t, "the wait is interrupted", testkit.Holds(func() bool { return interruptWaits(t, master) > 0 }))
 
 	if err := <-result; !errors.Is(err, wire.ErrOutcomeUnknown) {
 		t.Errorf("got %v, want ErrOutcomeUnknown", err)
@@ -275,7 +275,7 @@ func TestReplicaWaitCoversASourcesFormerCluster(t *testing.T) {
 	mustPut(t, db, 1, map[string][]byte{"8x8": nil})
 
 	p.Write(cam, "tag-a", "new", "")
-	polltest.Until(t, "the move is followed", polltest.Holds(func() bool {
+	testkit.Until(t, "the move is followed", testkit.Holds(func() bool {
 		_, mapping, _ := db.Cluster(t.Context(), cam)
 		return mapping.Cluster == "new"
 	}))
@@ -283,7 +283,7 @@ func TestReplicaWaitCoversASourcesFormerCluster(t *testing.T) {
 	// Only the former cluster has the frame, and it has no replica.
 	ctx, opts := client.WithRequestID(t.Context(), "once"), frames.DecrementOptions{Replicas: 1, ReplicaTimeout: briefWait}
 	var err error
-	polltest.Until(t, "the decrement reaches the former cluster", polltest.Holds(func() bool {
+	testkit.Until(t, "the decrement reaches the former cluster", testkit.Holds(func() bool {
 		_, err = db.DecrBatchKeysWith(ctx, cam, []wire.Decrement{decrementOne(1, "8x8")}, opts)
 		return old.Exists(ctx, frame(1).Count()).Val() == 0
 	}))

@@ -13,10 +13,9 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/groupstore"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/runtest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/memory/groupstore"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/runtest"
 )
 
 // groupKind is one way to be a named group with keep_last 1.
@@ -26,7 +25,7 @@ type groupKind struct {
 }
 
 func TestRunsEndApart(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	agent := runtest.StartAgent(t, "small")
 	for kindName, kind := range map[string]groupKind{
@@ -151,7 +150,7 @@ func loopDoesNotEndWithinRun(fx *runtest.Fixture) {
 	second := fx.Store(2, 4)
 	fx.AwaitWaiting("g", 0)
 	fx.Must(other.Store(0, 0).Finish(nil))
-	polltest.Until(fx.T, "the loop has had the other end", polltest.Holds(func() bool {
+	testkit.Until(fx.T, "the loop has had the other end", testkit.Holds(func() bool {
 		keys := fx.Redis().Keys(fx.T.Context(), "framedb:witnesses:"+string(other.Source)+":*").Val()
 		return len(looped) > 0 || len(keys) == 1 && fx.Redis().SCard(fx.T.Context(), keys[0]).Val() == 2 // it has passed it
 	}))
@@ -197,7 +196,7 @@ func runsShareMemory(fx *runtest.Fixture) {
 			}
 			return in.Finish(nil)
 		})
-		polltest.Until(fx.T, "the file has a frame", polltest.Holds(func() bool {
+		testkit.Until(fx.T, "the file has a frame", testkit.Holds(func() bool {
 			return file.Redis().Exists(fx.T.Context(), groupstore.WaitingKey(file.Group("g"), file.Source)).Val() == 1
 		}))
 		all.Go(func() error { return forEach(counter, count, func() error { return nil }) })
@@ -212,7 +211,7 @@ func runsShareMemory(fx *runtest.Fixture) {
 				select {
 				case <-stored:
 				case <-out.Done():
-				case <-time.After(polltest.Timeout):
+				case <-time.After(testkit.PollTimeout):
 					return out.Abort(errors.New("there is no memory for a result"))
 				}
 				return err

@@ -17,8 +17,8 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/runtest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/runtest"
 )
 
 // loseFirstAnswers returns the fixture with a client that has to send each batch of frames twice.
@@ -55,7 +55,7 @@ func loseFirstAnswers(fx *runtest.Fixture) *runtest.Fixture {
 		}
 	})
 
-	db, err := client.Open(fx.T.Context(), client.Config{Addrs: []string{fx.Addr + ".proxy"}, AddrsOnly: true, RetryFor: polltest.Timeout})
+	db, err := client.Open(fx.T.Context(), client.Config{Addrs: []string{fx.Addr + ".proxy"}, AddrsOnly: true, RetryFor: testkit.PollTimeout})
 	fx.Must(err)
 	fx.T.Cleanup(func() { fx.Must(db.Close()) })
 	return &runtest.Fixture{Agent: &runtest.Agent{DB: db}, T: fx.T, Source: fx.Source}
@@ -118,7 +118,7 @@ func TestRunReportsALossBetweenRetries(t *testing.T) {
 
 	fx.Must(fx.Redis().Save(t.Context()).Err())
 	putRange(fx, run, 3, 5)
-	polltest.Until(t, "the frames are stored", polltest.Holds(func() bool { return stored.Load() == 5 }))
+	testkit.Until(t, "the frames are stored", testkit.Holds(func() bool { return stored.Load() == 5 }))
 	fx.Must(fx.Redis().Do(t.Context(), "DEBUG", "RELOAD", "NOSAVE").Err())
 	fx.Must(run.AwaitFinished(4)) // returns when the writer has heard of the loss
 

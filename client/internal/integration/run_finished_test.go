@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client"
-	"github.com/framedb/framedb/internal/testkit/runtest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/runtest"
 )
 
 // finishedLog keeps what RunOptions.Finished was given.
@@ -93,7 +93,7 @@ func finishedNamesFailure(fx *runtest.Fixture) {
 }
 
 func TestRunFinishedLeavesOutLostFrames(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	fx := runtest.StartAgent(t).Fixture(t)
 	var finished finishedLog

@@ -8,10 +8,9 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/groupstore"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/runtest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/memory/groupstore"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/runtest"
 )
 
 // progressLog keeps what RunOptions.Progress was given.
@@ -29,7 +28,7 @@ func (p *progressLog) note(finished int64) error {
 func (p *progressLog) expect(t *testing.T, want int64) {
 	t.Helper()
 	fresh := p.calls.Load() + 2 // the next call may have an earlier answer
-	polltest.Until(t, "Progress is called", polltest.Holds(func() bool { return p.calls.Load() >= fresh }))
+	testkit.Until(t, "Progress is called", testkit.Holds(func() bool { return p.calls.Load() >= fresh }))
 
 	if got := p.last.Load(); got != want {
 		t.Fatalf("got the progress %d, want %d", got, want)
@@ -68,7 +67,7 @@ func giveUpFirst(fx *runtest.Fixture, c *client.Consumer) {
 }
 
 func TestRunProgress(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	runtest.StartAgent(t).RunAll(t, map[string]func(*runtest.Fixture){
 		"Oldest":   progressStopsAtOldestFrame,
@@ -148,7 +147,7 @@ func progressExcludesFinished(fx *runtest.Fixture) {
 }
 
 func TestRunProgressLeavesOutLostFrames(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	fx := runtest.StartAgent(t).Fixture(t)
 	var progress progressLog

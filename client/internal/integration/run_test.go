@@ -9,14 +9,13 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/frames/groupstore"
-	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/runtest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/memory/groupstore"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/runtest"
 )
 
 func TestVideoRunsDeliverEveryFrameOrReportFailure(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	runtest.StartAgent(t).RunAll(t, map[string]func(*runtest.Fixture){
 		"Pauses":       runPauses,
@@ -50,7 +49,7 @@ func runPauses(fx *runtest.Fixture) {
 	if _, err := slow.Take(fx.T.Context(), 1); err != io.EOF {
 		fx.T.Errorf("Take after the end: %v", err)
 	}
-	polltest.Until(fx.T, "the source has ended", func() error {
+	testkit.Until(fx.T, "the source has ended", func() error {
 		res, err := http.Get(fx.URL + "/v1/newest?source=" + string(fx.Source))
 		if err != nil {
 			return err

@@ -17,10 +17,9 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/apitest"
-	"github.com/framedb/framedb/internal/testkit/mysqltest"
-	"github.com/framedb/framedb/internal/testkit/noisetest"
-	"github.com/framedb/framedb/internal/testkit/tiertest"
+	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/apitest"
+	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
 )
 
 // interception handles a request for objects in place of the agent, which it may call.
@@ -83,7 +82,7 @@ func refuseAtTheEnd(w http.ResponseWriter, r *http.Request, _ http.Handler) {
 }
 
 func TestBucketStore(t *testing.T) {
-	tiertest.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a := apitest.StartRemote(t)
 	a.Bucket("corpus", mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0"))
@@ -92,7 +91,7 @@ func TestBucketStore(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	data := noisetest.Bytes("a", 200<<10)
+	data := testkit.Noise("a", 200<<10)
 	put := func(store *objects.Store, key objects.Key) error {
 		_, err := store.Put(t.Context(), key, bytes.NewReader(data), objects.PutOptions{})
 		return err

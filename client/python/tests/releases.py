@@ -1,4 +1,4 @@
-"""The latest release. It shares the cache and the lock of Go's internal/testkit/agenttest."""
+"""The latest release. It shares the cache and the lock of Go's internal/test/testkit/agenttest."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ GOFLAGS=$(<deploy/goflags) CGO_ENABLED=0 go -C "$2" build -ldflags '-s -w' -o fr
 
 def latest_release() -> Path:
     """Return the source tree of the latest release, with its program `framedb`. It is built once."""
-    (commit,) = re.findall(r'latestRelease = "(\w+)"', Path(ROOT, "internal/testkit/agenttest/release.go").read_text())
+    (commit,) = re.findall(r'latestRelease = "(\w+)"', Path(ROOT, "internal/test/testkit/agenttest/release.go").read_text())
     cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
     tree = cache / f"framedb-release-{commit}"
     if (tree / "framedb").exists():

@@ -11,7 +11,7 @@ import numpy as np
 from agents import ROOT
 from PIL import Image, ImageOps
 
-FILES = ROOT / "internal" / "images" / "testdata"
+FILES = ROOT / "internal" / "lib" / "images" / "testdata"
 
 
 @dataclass

@@ -11,7 +11,7 @@ from framedb._frames.metadata import parse
 from framedb._transport.client import path
 
 # The Go package reads the same file. Python has no use for "history" and "back_pressure".
-CASES = json.loads((Path(__file__).parents[3] / "internal/frames/metadata/testdata/cases.json").read_text())
+CASES = json.loads((Path(__file__).parents[3] / "internal/memory/metadata/testdata/cases.json").read_text())
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: json.dumps(case["metadata"]))

@@ -12,7 +12,7 @@ from framedb._frames.plan import plan
 from framedb._values import Announcement, check_sizes
 
 # The Go package reads the same file.
-CASES = json.loads((Path(__file__).parents[3] / "internal/frames/framewrite/testdata/plan.json").read_text())
+CASES = json.loads((Path(__file__).parents[3] / "internal/memory/framewrite/testdata/plan.json").read_text())
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case["name"])

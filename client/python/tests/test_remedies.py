@@ -41,7 +41,7 @@ def test_kind_is_suggested_only_if_it_leaves_the_file_out(kind: str, key: str, h
 
 
 def test_kinds_have_the_extensions_of_the_agent() -> None:
-    source = (ROOT / "internal/storage/objectdir/kinds.go").read_text()
+    source = (ROOT / "internal/lib/objectdir/kinds.go").read_text()
     for kind, extensions in EXTENSIONS.items():
         (case,) = re.findall(rf"case ([^:]*):\s*return wire.Kind{kind.title()}", source)
         assert re.findall(r"\w+", case) == extensions.split()

@@ -1,4 +1,4 @@
-"""A job's decoder beside that of `framedb ingest`. The files are the odd ones of internal/video's tests."""
+"""A job's decoder beside that of `framedb ingest`. The files are the odd ones of internal/cameras/video's tests."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Videos whose pictures show their own number, as those of internal/testkit/videotest do."""
+"""Videos whose pictures show their own number, as those of internal/test/testkit/videotest do."""
 
 from __future__ import annotations
 

@@ -21,7 +21,7 @@ import sandbox
 import tiers
 
 PYTHON_TESTS = "client/python/tests"
-NOT_THE_PRODUCT = re.compile(r"_test\.go$|/(testdata|clitest)/|^internal/(bench|dev|soak|systemtest|testkit)/")
+NOT_THE_PRODUCT = re.compile(r"_test\.go$|/(testdata|clitest)/|^internal/(dev|test)/")
 FAILED_TEST = re.compile(r"(?m)(?:^--- FAIL: |^(?:FAILED|ERROR) \S+::)(\w+)")
 LONGEST_FILE = 1800  # seconds
 

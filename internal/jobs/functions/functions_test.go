@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/lib/jobwire"
 )
 
 func withParts(fingerprint string, parts map[string]string) Function {

@@ -17,8 +17,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/framedb/framedb/internal/jobs/jobwire"
-	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/lib/jobwire"
+	"github.com/framedb/framedb/internal/lib/retry"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // The first process of a container inherits all orphans. A zombie would count as a member of its group.
@@ -31,7 +31,7 @@ func TestCopiesLeaveNoZombieInAContainer(t *testing.T) {
 		}()
 
 		var child []byte
-		polltest.Until(t, "the child's start", polltest.Holds(func() bool {
+		testkit.Until(t, "the child's start", testkit.Holds(func() bool {
 			child, _ = os.ReadFile(filepath.Join(directory, "child"))
 			return len(child) > 0
 		}))

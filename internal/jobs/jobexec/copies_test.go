@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 // runCopies runs a script, whose $0 is a directory, and returns the sorted lines of stdout.
@@ -83,7 +83,7 @@ func TestCopiesLeaveNoProcess(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	polltest.Until(t, "the end of the copy's child", polltest.Holds(func() bool {
+	testkit.Until(t, "the end of the copy's child", testkit.Holds(func() bool {
 		stat, err := os.ReadFile("/proc/" + strings.TrimPrefix(lines[0], "[0] ") + "/stat")
 		return err != nil || strings.Contains(string(stat), ") Z")
 	}))
@@ -98,7 +98,7 @@ func TestCopiesLeaveNoProcess(t *testing.T) {
 		lines, err = runCopies(ctx, t, &Copies{Count: 1}, directory, worker)
 	}()
 
-	polltest.Until(t, "the worker's start", polltest.Holds(func() bool {
+	testkit.Until(t, "the worker's start", testkit.Holds(func() bool {
 		_, err := os.Stat(filepath.Join(directory, "ready"))
 		return err == nil
 	}))

@@ -5,7 +5,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/lib/retry"
 )
 
 // reap collects the dead children of this process in a group, and reports whether others live. The first process

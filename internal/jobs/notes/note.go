@@ -6,9 +6,9 @@ import (
 	"encoding/json"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/jobs/keysource"
 	"github.com/framedb/framedb/internal/jobs/schedule"
-	"github.com/framedb/framedb/internal/storage/caller"
+	"github.com/framedb/framedb/internal/lib/caller"
+	"github.com/framedb/framedb/internal/persistent/keysource"
 )
 
 // Kind is the kind of a note. Each side ignores kinds that it does not know.

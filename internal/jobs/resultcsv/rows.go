@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/internal/jobs/forms"
-	"github.com/framedb/framedb/internal/text/units"
+	"github.com/framedb/framedb/internal/lib/units"
 )
 
 // maxValue bounds the memory for a result, or for one of its lines.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/schedule"
+	"github.com/framedb/framedb/internal/lib/jobwire"
 )
 
 func TestChecksumOfAFileIsRecordedIfItIsCheapAndSure(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/notes"
+	"github.com/framedb/framedb/internal/lib/jobwire"
 )
 
 type countedAttempts struct {

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/notes"
+	"github.com/framedb/framedb/internal/lib/jobwire"
 )
 
 // A file that changes under its call is usually processed again. But a function that writes to its input would

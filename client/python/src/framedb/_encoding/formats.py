@@ -30,7 +30,7 @@ YUV = {
 PICTURES = ("jpeg", "png", "gif", "webp", "bmp", "pnm")
 
 _SIZE = re.compile(r"([0-9]{1,6})x([0-9]{1,6})")
-_FORMAT_EPOCH = 5_000_000_000_000  # see format.go in the Go package internal/frames/framewrite
+_FORMAT_EPOCH = 5_000_000_000_000  # see format.go in the Go package internal/memory/framewrite
 
 
 @lru_cache

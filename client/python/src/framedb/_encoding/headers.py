@@ -1,4 +1,4 @@
-"""What the header of a picture says. The formats and rules are those of the Go package internal/images."""
+"""What the header of a picture says. The formats and rules are those of the Go package internal/lib/images."""
 
 from __future__ import annotations
 

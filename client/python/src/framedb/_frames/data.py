@@ -42,7 +42,7 @@ _PREVIOUS_RETRY_FOR = 1.0  # seconds for which a read waits for a cluster that i
 _MEMORY_RETRY_AFTER = 5.0  # the agent is not asked again after a failure
 _SHARED_FROM = 256 << 10  # a copy of a smaller value costs less from Redis than from shared memory
 _SIZES_REFRESH = 3600.0  # seconds after which a source's sizes are recorded again
-# The next three are as in the Go package internal/frames/framewrite.
+# The next three are as in the Go package internal/memory/framewrite.
 _SIZES_TTL = 7 * 24 * 3600
 _FRAME_SIZES_TTL = 600
 _MAX_PROBED_SIZES = 8  # how many sizes of a source a decrement tries for every frame

@@ -1,7 +1,7 @@
 """Frames in the shared memory of this machine's agent.
 
 The agent answers on a second socket, where each message is one packet, and passes descriptors of sealed memory
-files. Numbers are little endian; the Go package internal/frames/sharedmem describes the packets.
+files. Numbers are little endian; the Go package internal/memory/sharedmem describes the packets.
 
 A frame that a consumer was given lies in such a file until it is acknowledged. Arrays may live longer, so the
 agent keeps a large frame until it also learns that the last view is gone. A small one is copied, which is quicker.

@@ -1,4 +1,4 @@
-"""The fields of a mapping's metadata that writers use, by the rules of the Go package internal/frames/metadata."""
+"""The fields of a mapping's metadata that writers use, by the rules of the Go package internal/memory/metadata."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What each mapping of a source gets of a frame, by the rules of Plan in the Go package internal/frames/framewrite."""
+"""What each mapping of a source gets of a frame, by the rules of Plan in the Go package internal/memory/framewrite."""
 
 from __future__ import annotations
 

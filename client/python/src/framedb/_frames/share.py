@@ -1,6 +1,6 @@
 """Writers put frames into the shared memory of this machine's agent, beside storing them in Redis.
 
-The Go package internal/frames/sharedmem describes the packets. Whatever fails here, readers get the frame from Redis.
+The Go package internal/memory/sharedmem describes the packets. Whatever fails here, readers get the frame from Redis.
 
 A mark is the number that identifies one write of a frame to its consumer groups, even if the key is reused.
 A descriptor is a short record that Redis holds in place of the data of a local source's frame. It names the agent

@@ -1,6 +1,6 @@
 """Jobs on a prefix in S3. A child process finds this program's AWS credentials, and lends them to the personal agent.
 
-They never pass through Python. agent/cli/internal/jobs/joburl.go is that child.
+They never pass through Python. internal/jobs/cli/joburl.go is that child.
 """
 
 from __future__ import annotations

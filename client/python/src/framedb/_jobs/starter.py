@@ -1,4 +1,4 @@
-"""Tells `framedb job workers` how this copy fares. internal/jobs/jobwire/starter.go describes the pipe."""
+"""Tells `framedb job workers` how this copy fares. internal/lib/jobwire/starter.go describes the pipe."""
 
 from __future__ import annotations
 

@@ -72,7 +72,7 @@ def create_on_each_node(client: Client, spec: dict[str, Any], wait: float) -> li
 
 
 def name_on_node(prefix: str, node: str) -> str:
-    """Return PREFIX-NODE, or a shortened form with a hash. It must equal `Name` in internal/fleet/eachnode."""
+    """Return PREFIX-NODE, or a shortened form with a hash. It must equal `Name` in internal/lib/eachnode."""
     name = f"{prefix}-{node}"
     if _is_name(name) and not MEMBER_SUFFIX.search(name):
         return name

@@ -1,4 +1,4 @@
-"""The calls on a local connection. internal/storage/localconn/DESIGN.md has the protocol and its rules.
+"""The calls on a local connection. internal/transfer/localconn/DESIGN.md has the protocol and its rules.
 
 Each call is one attempt of `Client.run`, and returns None for what must be repeated over HTTP. HTTP has the rules for
 resumption and for most errors. `instance` is the path of the instance's objects.

@@ -1,6 +1,6 @@
 """Writes to a path that a program has named, which may be a file, a symbolic link, a device or a pipe.
 
-The command line has the same rules in internal/disk/destination.
+The command line has the same rules in internal/lib/destination.
 """
 
 from __future__ import annotations

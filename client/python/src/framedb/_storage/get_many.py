@@ -1,4 +1,4 @@
-"""Many objects in one request. internal/storage/objectstream describes and writes the answer."""
+"""Many objects in one request. internal/transfer/objectstream describes and writes the answer."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Paths for objects. Go's internal/storage/localfile does the same, and each removes the other's leftovers.
+"""Paths for objects. Go's internal/lib/localfile does the same, and each removes the other's leftovers.
 
 Each path lies in a temporary folder of its own, and ends as its key does, because many libraries choose the format by
 the extension. It is a link to the agent's file if link.py allows that, or else a copy. A linked file that

@@ -1,4 +1,4 @@
-"""Reads the tar in which an agent sends a folder. internal/storage/objecttar describes and writes it.
+"""Reads the tar in which an agent sends a folder. internal/transfer/objecttar describes and writes it.
 
 The module tarfile would take a tar that has broken off between two entries for complete, and keeps each entry's header.
 """

@@ -1,4 +1,4 @@
-"""The messages of a local connection. internal/storage/localconn/DESIGN.md has the protocol."""
+"""The messages of a local connection. internal/transfer/localconn/DESIGN.md has the protocol."""
 
 from __future__ import annotations
 

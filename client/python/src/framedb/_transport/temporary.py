@@ -17,7 +17,7 @@ from .personal import find_program
 if TYPE_CHECKING:
     from subprocess import Popen
 
-# `framedb agent start` reports only a text. It ends with these words if this agent helps; see internal/personal.
+# `framedb agent start` reports only a text. It ends with these words if this agent helps; see internal/lib/personal.
 _OFFER = "which then starts a temporary agent"
 
 

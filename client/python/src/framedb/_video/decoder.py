@@ -1,6 +1,6 @@
 """Decodes the wanted frames of a video with PyAV, and little else. It streams, and holds two groups of pictures.
 
-internal/video decodes the same files for `framedb ingest`. tests/test_video_files.py compares the two.
+internal/cameras/video decodes the same files for `framedb ingest`. tests/test_video_files.py compares the two.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ def pictures(
 
 
 def _repaired(stamped: Iterator[tuple[int, Any]], second: float) -> Iterator[tuple[int, Any]]:
-    """Make the stamps grow, as timeline.go in internal/video does. The next stamp tells a stray from a jump."""
+    """Make the stamps grow, as timeline.go in internal/cameras/video does. The next stamp tells a stray from a jump."""
     last: int | None = None
     step = offset = 0
 

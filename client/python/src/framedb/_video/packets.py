@@ -160,7 +160,7 @@ class Packets:
 class SegmentPackets(Packets):
     """The packets of a recording's segment, whose stamps count from its start.
 
-    They are repaired as by `eachRepaired` in internal/video/recording, so that a frame has the time that the agent's
+    They are repaired as by `eachRepaired` in internal/cameras/recording, so that a frame has the time that the agent's
     reader gives it. `lead` may be given the end of the segment before.
     """
 

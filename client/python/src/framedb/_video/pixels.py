@@ -1,4 +1,4 @@
-"""Turns decoded pictures into upright BGR arrays, with the filters that internal/video gives to ffmpeg."""
+"""Turns decoded pictures into upright BGR arrays, with the filters that internal/cameras/video gives to ffmpeg."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Finds the rate that an API allows. It only decides: it has no clock and no lock, and never waits.
 
-Go follows the same rules in internal/jobs/rate, whose package comment gives their reasons.
+Go follows the same rules in client/internal/rate, whose package comment gives their reasons.
 """
 
 from __future__ import annotations

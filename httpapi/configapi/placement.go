@@ -1,0 +1,102 @@
+package configapi
+
+import (
+	"github.com/gin-gonic/gin"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/web"
+	"github.com/framedb/framedb/internal/routing/placement"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+// withCluster chooses the cluster of a new mapping that names none.
+func (s *Service) withCluster(c *gin.Context, cmd state.CreateMapping) (state.CreateMapping, error) {
+	if cmd.Cluster != "" {
+		return cmd, s.checkCurrent(c, func(v *state.View) error {
+			if _, mapped := v.Mapping(cmd.Source, cmd.NodeTag); mapped {
+				return nil // the store answers, as below
+			}
+			return placement.CheckTag(v, cmd.NodeTag, cmd.Cluster)
+		})
+	}
+
+	v := s.cfg.Store.View()
+	if cmd.Placed {
+		v = s.currentView(c)
+	}
+	if _, mapped := v.Mapping(cmd.Source, cmd.NodeTag); mapped {
+		return cmd, nil // the store refuses it, or repeats its answer to a retry
+	}
+
+	if cmd.Placed && len(v.ClustersOnTag(cmd.NodeTag)) == 0 {
+		return cmd, wire.InField("node_tag", wire.Errorf(wire.CodeNoCluster,
+			"no cluster on %q can take the source: check the tag with framedb node list, or create one there first", cmd.NodeTag))
+	}
+
+	var err error
+	cmd.Cluster, err = s.cfg.Planner.Choose(v, cmd, placement.LeadsCamera(v, cmd.Source, cmd.NodeTag))
+	return cmd, err
+}
+
+// PlanBalance lists the moves of framedb source balance.
+func (s *Service) PlanBalance(c *gin.Context) (web.Reply, error) {
+	q, err := web.QueryOf(c)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	tag := wire.NodeTag(q.Get("node_tag"))
+	if err := web.CheckOptional("node_tag", tag); err != nil {
+		return web.Reply{}, err
+	}
+
+	complete, err := web.ParseFlag(q, "complete")
+	if err != nil {
+		return web.Reply{}, err
+	}
+
+	plan, err := s.cfg.Planner.Balance(c.Request.Context(), s.currentView(c), tag)
+	if err == nil && complete {
+		err = plan.CheckComplete()
+	}
+	return web.Reply{Body: plan.Moves}, err
+}
+
+// DrainStatus lists the sources that still use a node, and the data that only it has.
+func (s *Service) DrainStatus(c *gin.Context) (web.Reply, error) {
+	name, err := web.PathName[wire.NodeName](c, "name")
+	if err != nil {
+		return web.Reply{}, err
+	}
+
+	v := s.currentView(c)
+	node, registered := v.Node(name)
+	if !registered {
+		return web.Reply{}, wire.Errorf(wire.CodeNotFound, "node %q is unknown", name)
+	}
+
+	status := s.cfg.Planner.DrainStatus(c.Request.Context(), v, name)
+	s.addUnsent(c.Request, &status, v, name)
+	handover := s.cfg.Planner.Handover(v, node)
+	status.Drained = node.Draining && handover == "" && len(status.Pending)+len(status.Staying) == 0
+	return web.OK(drainStatus{status, handover})
+}
+
+type drainStatus struct {
+	wire.DrainStatus
+	// Handover describes what other nodes have yet to take over, such as "a vote".
+	Handover string `json:"handover,omitempty"`
+}
+
+// checkCurrent runs a check, and catches up with the leader before it believes a failure.
+func (s *Service) checkCurrent(c *gin.Context, check func(*state.View) error) error {
+	if check(s.cfg.Store.View()) == nil {
+		return nil
+	}
+	return check(s.currentView(c))
+}
+
+// currentView catches up with the leader, if there is one. A follower may not have seen the
+// caller's previous change yet.
+func (s *Service) currentView(c *gin.Context) *state.View {
+	return s.cfg.Control.ViewWith(c.Request.Context(), func(*state.View) bool { return false })
+}

@@ -1,0 +1,85 @@
+package objectapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/web"
+	"github.com/framedb/framedb/internal/transfer/objectstream"
+)
+
+// moveAlone copies even if the new key has the same bytes, because its metadata may differ.
+func (m *mover) moveAlone(ctx context.Context, one *move) error {
+	original, err := m.from.Stat(ctx, one.Key)
+	if err != nil {
+		return err
+	}
+	if original.Linked {
+		return wire.InField("key", wire.Errorf(wire.CodeForbidden, "%q is a linked file, which FrameDB only reads: copy it instead", one.Key))
+	}
+
+	copied, err := m.copyAlone(ctx, one, original.Size)
+	if err != nil {
+		return err
+	}
+
+	one.copy, one.deletion = &copied, deleteUnchanged(ctx, m.from, original, copied.Sum)
+	return errOfMove(one.Key, one.deletion)
+}
+
+func (m *mover) copyAlone(ctx context.Context, one *move, size int64) (objects.Info, error) {
+	release, err := m.reserve(ctx, web.UploadMemory(m.cfg.View(), m.toID, -1)+web.DownloadMemory, size)
+	if err != nil {
+		return objects.Info{}, err
+	}
+	defer release()
+
+	opts := objects.CopyOptions{Condition: m.condition, Replicas: m.wait.Replicas, ReplicaTimeout: m.wait.Timeout, Progress: m.countCopied}
+	return objects.Copy(ctx, m.to, one.NewKey, m.from, one.Key, opts)
+}
+
+// reserve admits copies that need so much of the agent's memory, and add size bytes to their instance.
+func (m *mover) reserve(ctx context.Context, memory, size int64) (release func(), err error) {
+	reserved, err := m.cfg.Memory.Wait(ctx, memory)
+	if err != nil {
+		return nil, err
+	}
+
+	room, err := m.cfg.Guard.Reserve(ctx, m.scope, m.toID, size)
+	if err != nil {
+		reserved.Release()
+		return nil, err
+	}
+	return func() {
+		room.Release()
+		reserved.Release()
+	}, nil
+}
+
+// deleteUnchanged deletes the original of a copy that has the checksum copied.
+func deleteUnchanged(ctx context.Context, at *objects.Store, original objects.Info, copied objects.Sum) error {
+	now, err := at.Stat(ctx, original.Key)
+	if err != nil {
+		return err
+	}
+
+	// Two IDs may lead to one external database. The copy has then replaced the original, with the same checksum.
+	if !now.Modified.Equal(original.Modified) {
+		return wire.ErrPrecondition
+	}
+	return at.Delete(ctx, original.Key, objects.Condition{IfMatch: []objects.Sum{copied}})
+}
+
+// errOfMove returns the result of a move whose copy is stored, and whose deletion has this result.
+func errOfMove(key objects.Key, deletion error) error {
+	switch {
+	case deletion == nil, objectstream.IsMissing(deletion): // somebody else has deleted it
+		return nil
+	case errors.Is(deletion, wire.ErrPrecondition):
+		return wire.InField("key", wire.Errorf(wire.CodePrecondition, "%q was copied, but not deleted, because it has changed meanwhile", key))
+	}
+	return fmt.Errorf("%q was copied, but not deleted: %w", key, deletion)
+}

@@ -1,0 +1,124 @@
+package objectguard
+
+import (
+	"context"
+	"io"
+	"slices"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/web"
+	"github.com/framedb/framedb/internal/lib/yamlfile"
+	"github.com/framedb/framedb/internal/persistent/buckets"
+)
+
+// sharePercent is how full a narrow token may make an instance that other sources use. At 90 %,
+// waiting frames and old recordings are deleted, and a stored value can take a quarter more than
+// its size.
+const sharePercent = 70
+
+// inTransit is what Redis needs beside the object while it receives it.
+const inTransit = 4 << 20
+
+// ledger counts the bytes that this agent has admitted to an instance, and those among them
+// whose writes have ended. Guard.mu guards it.
+type ledger struct{ admitted, ended int64 }
+
+// Room is what one write may add to an instance. A nil *Room is unlimited. It is not safe for
+// concurrent use.
+type Room struct {
+	guard  *Guard
+	id     wire.FrameDBID
+	ledger *ledger
+	bound  int64 // for ledger.admitted
+	held   int64
+}
+
+// Reserve admits a write of size bytes. A negative size means unknown, and the caller must then
+// read the body through [Room.Reader]. The caller releases the room when the write has ended.
+//
+// Errors: ErrDiskFull, and those of measuring the instance.
+func (g *Guard) Reserve(ctx context.Context, scope *web.Scope, id wire.FrameDBID, size int64) (*Room, error) {
+	if scope == nil {
+		return nil, nil
+	}
+	r := &Room{guard: g, id: instanceOf(id)}
+	if !slices.ContainsFunc(g.usersOf(g.cfg.View(), r.id).sources, func(s wire.SourceID) bool { return scope.Source(string(s)) != nil }) {
+		return nil, nil
+	}
+	g.mu.Lock()
+	if g.ledgers[r.id] == nil {
+		g.ledgers[r.id] = &ledger{}
+	}
+	r.ledger = g.ledgers[r.id]
+	ended := r.ledger.ended // the measurement may miss all later writes
+	g.mu.Unlock()
+	used, limit, err := g.measure(ctx, r.id)
+	if err != nil || limit == 0 {
+		return nil, err
+	}
+	r.bound = ended + limit/100*sharePercent - used
+	return r, r.take(max(size, 0))
+}
+
+// measure returns a limit of 0 if the instance has none that FrameDB knows.
+func (g *Guard) measure(ctx context.Context, id wire.FrameDBID) (used, limit int64, err error) {
+	v := g.cfg.View()
+	p, persistent := v.Persistent(id)
+	switch {
+	case !persistent:
+		if used, limit, err = g.cfg.Memory(ctx, v, wire.ClusterName(id)); err != nil {
+			err = web.RetryableError(wire.CodeUnavailable, "cannot find out how full %s is: %v", id, err)
+		}
+		return used, limit, err
+	case p.Bodies != nil:
+		used, err = g.cfg.Usage(ctx, id)
+		return used, buckets.Limit(p), err
+	case p.External != nil:
+		return 0, 0, nil
+	}
+	used, err = g.cfg.Usage(ctx, id)
+	return used, yamlfile.StorageBytes(p.StorageSize), err
+}
+
+func (r *Room) take(n int64) error {
+	r.guard.mu.Lock()
+	defer r.guard.mu.Unlock()
+	if n > r.bound-r.ledger.admitted-min(r.held+n, inTransit) {
+		return wire.Errorf(wire.CodeDiskFull, "a narrow token may fill %s only to %d %%, because other sources need the rest: delete objects, raise its limit, or use another instance", r.id, sharePercent)
+	}
+	r.ledger.admitted, r.held = r.ledger.admitted+n, r.held+n
+	return nil
+}
+
+// Reader returns a reader of body that fails with ErrDiskFull when the room is used up.
+func (r *Room) Reader(body io.Reader) io.Reader {
+	if r == nil {
+		return body
+	}
+	return &limited{room: r, body: body}
+}
+
+type limited struct {
+	room *Room
+	body io.Reader
+	read int64
+}
+
+func (l *limited) Read(p []byte) (int, error) {
+	n, err := l.body.Read(p)
+	if l.read += int64(n); l.read > l.room.held {
+		if err := l.room.take(l.read - l.room.held); err != nil {
+			return 0, err
+		}
+	}
+	return n, err
+}
+
+// Release ends the write.
+func (r *Room) Release() {
+	if r != nil {
+		r.guard.mu.Lock()
+		defer r.guard.mu.Unlock()
+		r.ledger.ended, r.held = r.ledger.ended+r.held, 0
+	}
+}

@@ -1,0 +1,71 @@
+package web
+
+import (
+	"errors"
+	"mime"
+	"strconv"
+	"strings"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/cameras/rawjpeg"
+)
+
+// Pictures turns raw frames into JPEGs for a request that asks for pictures.
+type Pictures struct {
+	*rawjpeg.Reader
+	required bool // by ?format=jpeg
+	accepted bool // by the Accept header, or by ffmpeg's User-Agent
+}
+
+// PicturesFor reads what a request asks for. Close the result.
+func PicturesFor(c *gin.Context, pool *rawjpeg.Pool) (*Pictures, error) {
+	format := c.Query("format")
+	if format != "" && format != "jpeg" {
+		return nil, wire.InField("format", wire.Errorf(wire.CodeInvalidArgument, "%q is unknown: give jpeg, or leave it out for the stored bytes", Clip(format)))
+	}
+
+	// ffmpeg, and so OpenCV, accepts anything, but cannot know the size of raw pixels.
+	accepted := namesImages(c.GetHeader("Accept")) || strings.HasPrefix(c.GetHeader("User-Agent"), "Lavf/")
+
+	c.Writer.Header().Add("Vary", "Accept, User-Agent")
+	return &Pictures{Reader: pool.Open(), required: format != "", accepted: accepted}, nil
+}
+
+// Wanted reports whether the request asks for pictures.
+func (p *Pictures) Wanted() bool { return p.required || p.accepted }
+
+// Convert returns the bytes to send, and sets the frame's Format to theirs. Accept is only a
+// preference, so a frame that cannot become a JPEG then stays as it is.
+func (p *Pictures) Convert(f *wire.ConsumedFrame, data []byte) ([]byte, error) {
+	if !p.Wanted() {
+		return data, nil
+	}
+
+	jpeg, err := p.JPEG(f, data)
+	if errors.Is(err, wire.ErrConflict) && !p.required {
+		return data, nil
+	}
+	f.Format = "jpeg"
+	return jpeg, err
+}
+
+// javaDefault begins the Accept header that Java's HttpURLConnection sends unasked. Such programs
+// expect the stored bytes.
+const javaDefault = "text/html, image/gif, image/jpeg, *"
+
+func namesImages(accept string) bool {
+	if !strings.Contains(accept, "image/") || strings.HasPrefix(accept, javaDefault) {
+		return false
+	}
+
+	for item := range strings.SplitSeq(accept, ",") {
+		kind, params, _ := mime.ParseMediaType(item) // a malformed item names nothing
+		weight, err := strconv.ParseFloat(params["q"], 64)
+		if strings.HasPrefix(kind, "image/") && (err != nil || weight > 0) {
+			return true
+		}
+	}
+	return false
+}

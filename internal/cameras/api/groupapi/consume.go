@@ -1,0 +1,57 @@
+package groupapi
+
+import (
+	"bufio"
+	"context"
+	"net"
+	"net/http"
+	"strings"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/web"
+)
+
+// Consumers is httpapi.Consumers, which documents it.
+type Consumers interface {
+	Serve(ctx context.Context, conn net.Conn, in *bufio.Reader)
+	Each(ctx context.Context, in wire.Consume, count int, f func(frame wire.ConsumedFrame, data []byte) error) error
+	PrepareMove(ctx context.Context, source wire.SourceID, tag wire.NodeTag, to wire.ClusterName) error
+}
+
+// Consume upgrades the connection to the consumer protocol. Without an Upgrade header it
+// streams frames over plain HTTP.
+func (s *Service) Consume(c *gin.Context) (web.Reply, error) {
+	defer web.WatchPeer(c.Request)()
+	if !strings.EqualFold(c.GetHeader("Upgrade"), wire.ConsumeProtocol) {
+		return s.consumeStream(c)
+	}
+	done, err := s.cfg.Web.OpenStream()
+	if err != nil {
+		return web.Reply{}, err
+	}
+	defer done()
+	if c.Request.ProtoMajor != 1 {
+		return web.Reply{}, wire.Errorf(wire.CodeInvalidArgument, "this connection cannot be upgraded: use HTTP/1.1")
+	}
+	c.Status(http.StatusSwitchingProtocols)
+	conn, rw, err := c.Writer.Hijack()
+	if err != nil {
+		return web.Reply{}, wire.Errorf(wire.CodeInvalidArgument, "this connection cannot be upgraded: %v", err)
+	}
+	if _, err := conn.Write([]byte("HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " + wire.ConsumeProtocol + "\r\n\r\n")); err != nil {
+		conn.Close()
+		return web.Reply{Written: true}, nil
+	}
+	defer context.AfterFunc(web.Revoked(c), func() { conn.Close() })()
+	in := rw.Reader
+	if scope := web.ScopeOf(c); scope != nil {
+		if in = s.narrowHello(conn, in, scope, s.cfg.Web.RoleOf(c) >= web.Writer); in == nil {
+			conn.Close()
+			return web.Reply{Written: true}, nil
+		}
+	}
+	s.cfg.Consumers.Serve(s.cfg.Stopping, conn, in)
+	return web.Reply{Written: true}, nil
+}

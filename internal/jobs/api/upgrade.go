@@ -1,0 +1,123 @@
+package api
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/web"
+	"github.com/framedb/framedb/internal/jobs"
+	"github.com/framedb/framedb/internal/lib/caller"
+	"github.com/framedb/framedb/internal/lib/jobwire"
+	"github.com/framedb/framedb/internal/lib/personal"
+)
+
+// linkProtocol is the value of the header Upgrade between agents.
+const linkProtocol = "framedb-job-link"
+
+// Work serves a worker.
+func (s *Service) Work(c *gin.Context) (web.Reply, error) {
+	id, err := jobOf(c)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	if _, err := s.jobs.Members(id.Bucket); err != nil {
+		return web.Reply{}, err
+	}
+
+	scope := web.ScopeOf(c)
+	admit := func(ctx context.Context, bucket wire.FrameDBID, result io.Reader, size int64) (io.Reader, func(), error) {
+		room, err := s.cfg.Guard.Reserve(ctx, scope, bucket, size)
+		return room.Reader(result), room.Release, err
+	}
+
+	var warning string
+	if c.Query("checkpoints") != "true" { // such a worker keeps its answers, whatever becomes of the results
+		warning = cmp.Or(s.jobs.FindResultsElsewhere(c.Request.Context(), id, scopeOf(c)), s.warningFor(id.Bucket))
+	}
+	warning = personal.Advice(s.cfg.IsPersonal).Address(warning)
+
+	defer web.WatchBusyPeer(c.Request)()
+	return s.upgrade(c, jobwire.Protocol, warning, func(conn net.Conn, in *bufio.Reader) {
+		ctx, cancel := context.WithCancel(s.cfg.Stopping)
+		defer cancel()
+		defer context.AfterFunc(web.Revoked(c), cancel)()
+
+		s.jobs.Serve(ctx, jobs.Worker{
+			Job: id, Conn: conn, In: in, Scope: scopeOf(c), Caller: caller.Of(c.Request.Context()),
+			AllowsBucket: scope.Instance, Admit: admit,
+		})
+	})
+}
+
+// warningFor returns the line that a worker shows to its user, or "".
+func (s *Service) warningFor(bucket wire.FrameDBID) string {
+	for _, p := range s.cfg.View().PersistentInstances() {
+		isMeant := p.Bodies != nil && (p.ID == bucket || p.Bodies.Set == bucket)
+		if isMeant && s.cfg.Buckets != nil && s.cfg.Buckets.IsRestoreDue(p) {
+			return "bucket " + string(p.ID) + " has lost results in a rebuild, and this job computes them again. " +
+				"If a backup has them, stop the job and run framedb bucket repair " + string(p.ID)
+		}
+	}
+	return s.cfg.Warning
+}
+
+// Link serves the agent of a worker.
+func (s *Service) Link(c *gin.Context) (web.Reply, error) {
+	bucket, err := web.PathName[wire.FrameDBID](c, "framedb_id")
+	if err != nil {
+		return web.Reply{}, err
+	}
+
+	row, found := s.cfg.View().Persistent(bucket)
+	if !found || row.Bodies == nil || s.cfg.Buckets == nil {
+		return web.Reply{}, wire.Errorf(wire.CodeUnavailable, "this agent knows no bucket %s", bucket)
+	}
+
+	return s.upgrade(c, linkProtocol, "", func(conn net.Conn, in *bufio.Reader) {
+		s.jobs.ServeNotes(bucket, struct {
+			io.Reader
+			io.WriteCloser
+		}{in, conn})
+	})
+}
+
+// upgrade hands the connection to serve, which must close it.
+func (s *Service) upgrade(c *gin.Context, protocol, warning string, serve func(net.Conn, *bufio.Reader)) (web.Reply, error) {
+	if !strings.EqualFold(c.GetHeader("Upgrade"), protocol) || c.Request.ProtoMajor != 1 {
+		return web.Reply{}, wire.Errorf(wire.CodeInvalidArgument, "this route needs HTTP/1.1 and the header Upgrade: %s; a proxy must pass that on", protocol)
+	}
+
+	done, err := s.cfg.Web.OpenStream()
+	if err != nil {
+		return web.Reply{}, err
+	}
+	defer done()
+
+	c.Status(http.StatusSwitchingProtocols)
+	conn, buffered, err := c.Writer.Hijack()
+	if err != nil {
+		return web.Reply{}, wire.Errorf(wire.CodeInvalidArgument, "this connection cannot be upgraded: %v", err)
+	}
+
+	conn.SetDeadline(time.Time{})
+	head := "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " + protocol + "\r\n"
+	if warning != "" {
+		head += jobwire.HeaderWarning + ": " + warning + "\r\n"
+	}
+	if _, err := io.WriteString(conn, head+jobwire.HeaderFeatures+": "+jobwire.Features+"\r\n\r\n"); err != nil {
+		conn.Close()
+		return web.Reply{Written: true}, nil
+	}
+
+	serve(conn, buffered.Reader)
+	return web.Reply{Written: true}, nil
+}

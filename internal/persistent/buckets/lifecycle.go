@@ -1,0 +1,181 @@
+package buckets
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/persistent/bodies"
+	"github.com/framedb/framedb/internal/persistent/sqlstore"
+)
+
+// The owner of a bucket calls the methods of this file and of removal.go, in the rounds of its actor.
+
+// isNew reports whether a bucket has never been ready. Only then may its folder and its stamp be
+// created. Later, an empty one would hide that data was lost.
+func isNew(p *wire.PersistentInstance) bool { return p.Status.ObservedGeneration == 0 }
+
+// home is where the bodies of a bucket lie, as its owner sees it.
+type home interface {
+	isMarked(ctx context.Context) (bool, error)
+	// mark creates the place, and then its marker.
+	mark(ctx context.Context) error
+	// probe returns an ErrUnavailable unless the marker is there.
+	probe(ctx context.Context) error
+}
+
+// dirHome is a Dir as a home.
+type dirHome struct{ *Dir }
+
+func (d dirHome) isMarked(context.Context) (bool, error) { return d.hasMarker() }
+func (d dirHome) mark(context.Context) error             { return d.Create() }
+func (d dirHome) probe(context.Context) error            { return d.Probe() }
+
+// homeOf returns nil if the bodies are on another node. It does so too for members, which each have a Keeper.
+func (s *Service) homeOf(p *wire.PersistentInstance) (home, error) {
+	if p.Bodies.Store != "" {
+		return s.storeFolder(p)
+	}
+	if dir := s.Dir(p); dir != nil && !dir.isMember {
+		return dirHome{dir}, nil
+	}
+	return nil, nil
+}
+
+// PrepareBucket creates the tables and then the marker of a new bucket. For any other, it checks
+// that the database is the bucket's own.
+func (s *Service) PrepareBucket(ctx context.Context, p *wire.PersistentInstance, at sqlstore.Server) error {
+	if err := s.HoldFolder(p); err != nil {
+		return err
+	}
+	if err := s.prepare(ctx, p, at); err != nil {
+		return err
+	}
+
+	s.ClaimFolder(p)
+	return nil
+}
+
+func (s *Service) prepare(ctx context.Context, p *wire.PersistentInstance, at sqlstore.Server) error {
+	bucket, err := s.Bucket(p)
+	if err != nil {
+		return err
+	}
+	bucket.Creating = isNew(p) && p.Status.Adoption == ""
+
+	home, err := s.homeOf(p)
+	if err != nil {
+		return err
+	}
+	if home == nil || !bucket.Creating {
+		return openOnce(ctx, bucket, at)
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, stallLimit)
+	defer cancel()
+	isMarked, err := checkHalves(ctx, p, home, at)
+	if err != nil {
+		return err
+	}
+	if err := openOnce(ctx, bucket, at); err != nil || isMarked {
+		return err
+	}
+	if err := home.mark(ctx); err != nil {
+		return err
+	}
+
+	if dir := s.Dir(p); dir != nil && !dir.hasBodies() {
+		return dir.markAllRecorded()
+	}
+	return nil
+}
+
+// checkHalves refuses a bucket that is created again with only one of its halves. An empty database
+// would hide its objects, and a new marker would make them look damaged.
+func checkHalves(ctx context.Context, p *wire.PersistentInstance, home home, at sqlstore.Server) (isMarked bool, err error) {
+	if isMarked, err = home.isMarked(ctx); err != nil {
+		return false, err
+	}
+
+	err = withTables(ctx, p, at, func(_ bodies.Tables, found bodies.Contents) error {
+		switch {
+		case isMarked && found.Claim == bodies.Unclaimed:
+			return wire.Errorf(wire.CodeConflict, "the bodies of bucket %s exist, but the database %q does not know them: "+
+				"remove the bucket, which deletes nothing, and create it with the database that it had", p.ID, at.Database)
+		case !isMarked && found.Claim == bodies.Own && found.HasBodies:
+			return home.probe(ctx)
+		}
+		return nil
+	})
+	return isMarked, err
+}
+
+// openOnce checks or writes the stamp, and creates the missing tables.
+func openOnce(ctx context.Context, bucket *bodies.Bucket, at sqlstore.Server) error {
+	database, err := sqlstore.OpenServer(ctx, at, sqlstore.Config{PoolSize: 1, Bucket: bucket})
+	if err != nil {
+		return err
+	}
+	return database.Close()
+}
+
+// withTables calls f with the database as it is, and creates nothing. If the server lacks the
+// database, that is unclaimed, and the tables are nil.
+func withTables(ctx context.Context, p *wire.PersistentInstance, at sqlstore.Server, f func(bodies.Tables, bodies.Contents) error) error {
+	bucket := &bodies.Bucket{ID: p.ID, Identity: p.Bodies.Identity}
+	tables, err := sqlstore.OpenTables(ctx, at, sqlstore.Config{PoolSize: 1, Patience: time.Second, Bucket: bucket})
+	if errors.Is(err, wire.ErrNotFound) {
+		return f(nil, bodies.Contents{Claim: bodies.Unclaimed})
+	} else if err != nil {
+		return err
+	}
+	defer tables.Close()
+
+	found, err := tables.Inspect(ctx)
+	if err != nil {
+		return err
+	}
+	return f(tables, found)
+}
+
+// ProbeBucket returns why the bodies of a bucket cannot be reached, or nil. It keeps the description in a folder up to date.
+func (s *Service) ProbeBucket(ctx context.Context, p *wire.PersistentInstance) error {
+	home, err := s.homeOf(p)
+	if err != nil || home == nil || (isNew(p) && p.Status.Adoption == "") {
+		return err
+	}
+
+	if folder, isStore := home.(*storeFolder); isStore {
+		return s.cfg.Stores.probe(ctx, p.Bodies.Identity, folder)
+	}
+	if err := home.probe(ctx); err != nil || isNew(p) {
+		return err
+	}
+
+	s.ClaimFolder(p)
+	return nil
+}
+
+// ProbeDatabase returns an error if an external database has lost the stamp of a bucket that has been
+// ready. Connections that are open do not check it again. A database that does not answer is no error here.
+func (s *Service) ProbeDatabase(ctx context.Context, p *wire.PersistentInstance, at sqlstore.Server) error {
+	if p.External == nil || isNew(p) || p.Status.Adoption != "" {
+		return nil
+	}
+
+	isLost := false
+	_ = withTables(ctx, p, at, func(_ bodies.Tables, found bodies.Contents) error {
+		isLost = found.Claim == bodies.Unclaimed || found.Claim == bodies.Foreign
+		return nil
+	})
+	if !isLost {
+		return nil
+	}
+
+	remedy := "restore that database"
+	if dir := s.Dir(p); dir != nil {
+		remedy += ". If you have no copy of it, run " + dir.RebuildCommand()
+	}
+	return wire.Errorf(wire.CodeUnavailable, "its external database %q was emptied or replaced: %s", at.Database, remedy)
+}

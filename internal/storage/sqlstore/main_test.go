@@ -1,9 +1,0 @@
-package sqlstore_test
-
-import (
-	"testing"
-
-	"github.com/framedb/framedb/internal/testkit/leaktest"
-)
-
-func TestMain(m *testing.M) { leaktest.Main(m) }

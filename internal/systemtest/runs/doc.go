@@ -1,3 +1,0 @@
-// Package runs tests the runs whose agent or writer is stopped. The packages client, internal/frames/runs
-// and agent/cli test the others.
-package runs
