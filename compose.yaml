@@ -1,4 +1,5 @@
 # One FrameDB with Redis, MariaDB and ffmpeg in one container. docs/install.md says how to get a token.
+# If you set a memory limit, it covers all of these, and the shared memory.
 services:
   framedb:
     build:
@@ -23,6 +24,7 @@ services:
       - socket:/run/framedb
     # For commands that you run in the container, such as `framedb demo`.
     tmpfs: [/tmp]
+    # Healthy means that the agent has a leader. `framedb status --check` also checks the clusters.
     healthcheck:
       test: [CMD, framedb, node, list]
       interval: 10s
@@ -39,7 +41,9 @@ services:
     init: true
     # The agent's own user needs no token on the socket.
     user: 65532:65532
-    # Frames in shared memory and a bucket's files come through the socket.
+    # Frames in shared memory and a bucket's files come through the socket. Use service:framedb for calls that need
+    # Redis itself: push_sync, reads of keys that are not a frame's, Go's FrameDB.Cluster, `framedb frame rm`, and
+    # `framedb frame put` with several sizes.
     network_mode: none
     cap_drop: [ALL]
     volumes:

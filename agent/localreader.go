@@ -62,6 +62,9 @@ func (r localReader) read(ctx context.Context, holder wire.NodeName, id, key str
 		}
 		return data, release, nil
 	}
+
+	// A holder whose gossip port is blocked counts as gone until the probes of its Raft port have answered.
+	// So consumers on other nodes miss up to 10 s of its frames.
 	node, registered := r.agent.store.View().Node(holder)
 	hasLeft := slices.ContainsFunc(r.agent.gossip.Members(), func(m cluster.Member) bool { return m.Name == holder && !m.Alive })
 	if !registered || (hasLeft && !r.agent.missed.isAlive(holder)) {

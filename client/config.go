@@ -69,6 +69,7 @@ type Config struct {
 	// The value "framedb-app <password>" selects the restricted user wire.AppUser.
 	Password string
 	// Logger receives messages about retries and reconnects. Nil disables logging.
+	// go-redis has a global logger of its own, which redis.SetLogger replaces.
 	Logger *slog.Logger
 	// Timeout bounds one attempt, in addition to any requested wait. It applies to agents that
 	// are alive but slow: the client leaves a dead or frozen agent within a second if another

@@ -63,6 +63,10 @@
 // an agent dies or freezes. A client always reads its own writes, and watches resume at
 // the new agent without gaps.
 //
+// An agent without a leader has stale mappings, so within 10 s the client reads them from
+// another agent, if any has a leader. If such an agent refuses a change, all calls go to
+// another for up to 30 s. Calls to known clusters continue while the agent is down.
+//
 // # Errors
 //
 // Errors from an agent are of type [*wire.Error]. Test for them with errors.Is, as in

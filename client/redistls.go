@@ -13,7 +13,8 @@ import (
 // before it asks again.
 const authorityTTL = time.Minute
 
-// fetchAuthority returns the CA certificates that verify Redis and Sentinel.
+// fetchAuthority returns the CA certificates that verify Redis and Sentinel. So while no agent answers,
+// a program that has not got them yet can open no TCP connection to a cluster with TLS.
 func (c *Client) fetchAuthority(ctx context.Context) (string, error) {
 	status, err := getOnce[wire.Status](ctx, c, statusPath)
 	return status.CA, err

@@ -12,7 +12,8 @@ info:
     for people.
 
     A rejected request changes nothing. /v1 rejects unknown and duplicate fields. The first FrameDB's paths ignore unknown
-    fields and use the last duplicate. Bodies are limited to 1 MiB and 32 levels of nesting, and frames to 64 MiB.
+    fields and use the last duplicate, but refuse a field that only their counterpart in /v1 knows.
+    Bodies are limited to 1 MiB and 32 levels of nesting, and frames to 64 MiB.
 
     You can retry a 429, 503 or 507 that has Retry-After, and a 503 also at another agent. After `outcome_unknown`, repeat
     the request with the same Idempotency-Key: within ten minutes it is applied only once.
@@ -130,6 +131,7 @@ paths:
       operationId: seedSynchronizeCluster
       tags: [first]
       summary: Update the stored state of a cluster from its running members
+      description: For an unknown name, the result is `{}`. The agents also refresh the state by themselves, every few seconds.
       requestBody: {$ref: '#/components/requestBodies/SeedClusterName'}
       responses: {'200': {$ref: '#/components/responses/SeedCluster'}, default: *failure}
   /cluster/createClusters:
@@ -137,6 +139,7 @@ paths:
       operationId: seedCreateClusters
       tags: [first]
       summary: Create clusters <clusterPrefix>-<startIndex + i>, all or none
+      description: Existing clusters stay as they are. If all exist, the response is 409. A call creates up to 10,000 members.
       parameters: [{$ref: '#/components/parameters/wait'}, {$ref: '#/components/parameters/key'}]
       requestBody:
         required: true
@@ -196,6 +199,9 @@ paths:
       operationId: seedCreateReplication
       tags: [first]
       summary: Scale a cluster; the current size succeeds and reports no change
+      description: >-
+        If the tag of a cluster across nodes has too few nodes, the further members share a node. The cluster
+        then cannot fail over or take writes while a node with half of the members is down.
       parameters: [{$ref: '#/components/parameters/wait'}, {$ref: '#/components/parameters/key'}]
       requestBody:
         required: true
@@ -381,6 +387,7 @@ paths:
       operationId: seedReassignSource
       tags: [first]
       summary: Point a mapping at another cluster on its tag
+      description: If the source is on the named cluster already, it moves to the least loaded of the others, if there is one.
       parameters: [{$ref: '#/components/parameters/key'}]
       requestBody:
         required: true
@@ -573,6 +580,7 @@ paths:
       operationId: seedListMemory
       tags: [first]
       summary: List the in-memory clusters with their last known members
+      description: A body with any of framedb_id, node_id, node_tag and status filters this list, and that of the persistent instances.
       responses:
         '200':
           description: in-memory clusters
@@ -1134,7 +1142,7 @@ paths:
       description: >-
         Each object that is put and still exists is reported at least once. Deletes and linked files are not. Repeat the request
         with the answer's `cursor`, also after an empty answer. Without `after` it does not wait. More than 256 concurrent
-        requests get 429.
+        requests get 429. A damaged cursor, or that of another prefix, gets `invalid_argument`. A new watch may get `disk_full`.
       parameters:
         - {name: prefix, in: query, schema: {type: string}}
         - {name: after, in: query, schema: {type: string}, description: 'a cursor from a watch of this prefix; without one, the watch begins now'}
@@ -1450,7 +1458,11 @@ paths:
         A retry stores no duplicates if each frame has a key or an ID. The ID is the Idempotency-Key plus the position in a batch,
         or the frame's own `id` in a stream. The same ID with different bytes is a different frame. 429 means that memory or the
         spool is full, and 507 (`disk_full`) that the disk has no space for the frame. Both are temporary and have Retry-After.
-        A stream may stall for 2 minutes, any other body for 1 minute.
+        A stream may stall for 2 minutes, any other body for 1 minute. If memory fills during a batch, its remaining frames
+        get the error `overloaded`.
+
+        A photo that contains several pictures, such as a phone's HDR photo, is one frame. Meta needs a source with `groups`.
+        A TTL works only for encoded pictures and bgr24. In a persistent instance, time and format become the object's metadata.
       parameters:
       - {name: ack, in: query, description: "acknowledgement level: received, master, replicated:<n> or durable; default: the source's setting, or else the master and half of the members as replicas", schema: {type: string, examples: [master, 'replicated:1', durable]}}
       - {name: spool, in: query, description: "false keeps frames off the agent's disk: while a target is down, slow or full, they fail with a temporary error, as do the later frames of the request; received and durable then mean the default", schema: {type: boolean, default: true}}
@@ -2055,7 +2067,8 @@ paths:
         The tar omits frames, invalid keys, objects that are deleted meanwhile, and keys that the token does not allow. After
         a failure it ends inside an entry, and the connection closes. If the failure lies between two objects, a global header
         comes first. Its `comment` has the failure as JSON, with the field `key` if an object could not be read. The limits
-        on speed and concurrency are those of reading an object.
+        on speed and concurrency are those of reading an object. A file's name is its key, with percent-encoding for
+        characters that could leave the folder or merge two keys: `a//b` becomes `a/%2Fb`.
       parameters:
       - {name: prefix, in: query, schema: {type: string, maxLength: 255}}
       - {name: after, in: query, description: omits the keys up to and including this one; use it to resume, schema: {type: string, maxLength: 255}}
@@ -2317,7 +2330,7 @@ paths:
         before they are sent. On corruption the connection closes before Content-Length is reached, so a complete response
         is correct. One range is supported (`bytes=a-b`, `bytes=a-`, `bytes=-n`); multiple ranges or other units get the
         whole object with 200. A client that stalls for 60 s or averages less than 64 KiB/s is disconnected. Returns 429 if
-        too many transfers are in progress.
+        too many transfers are in progress. An object without a content type is served as an attachment.
       parameters:
       - {name: Range, in: header, schema: {type: string}}
       - {name: If-Range, in: header, description: "the ETag that the range applies to; if the object has changed, all of it is sent", schema: {type: string}}
@@ -3954,7 +3967,7 @@ components:
       type: object
       required: [serviceIp, sentinelPort, serviceName, redisPort, masterIP, nodeTag, cluster_name, metadata]
       properties:
-        serviceIp: {type: string}
+        serviceIp: {type: string, description: "a Sentinel's host; the master's name there is mymaster"}
         sentinelPort: {$ref: '#/components/schemas/Port'}
         serviceName: {type: string, description: 'with redisPort, the address that always leads to the master'}
         redisPort: {$ref: '#/components/schemas/Port'}
@@ -3989,12 +4002,18 @@ components:
       properties:
         tolerations: {type: array, items: {type: object, additionalProperties: true}, description: as spec.tolerations of a pod}
         node_affinity: {type: object, additionalProperties: true, description: as spec.affinity.nodeAffinity of a pod; the node tag still applies}
-        resources: {type: object, additionalProperties: true, description: 'requests and limits of the Redis container: cpu, memory, ephemeral-storage'}
+        resources:
+          type: object
+          additionalProperties: true
+          description: >-
+            Requests and limits of the Redis container: cpu, memory, ephemeral-storage. By default Redis requests 50m of CPU, and
+            64 MiB plus the max_memory that you set. Its memory limit is 1.5 x max_memory + 1088 MiB. With a limit, Sentinel and
+            the exporter get one too (256 MiB, or 500m). A CPU limit stalls Redis.
         priority_class: {type: string}
         storage_class: {type: string, description: for new volumes of a cluster with backup}
-        storage_size: {type: string, description: 'for new volumes, such as 50Gi'}
+        storage_size: {type: string, description: 'such as 50Gi; a larger size also grows bound volumes, if their class allows expansion'}
         annotations: {type: object, additionalProperties: {type: string}, description: added to the pods}
-        labels: {type: object, additionalProperties: {type: string}, description: added to the pods and to all other objects except volumes}
+        labels: {type: object, additionalProperties: {type: string}, description: 'added to the pods and to all other objects except volumes; app, release, role, framedb, framedb/* and app.kubernetes.io/managed-by are reserved'}
     CreateCluster:
       type: object
       required: [name, node_tag, replicas, quorum]
@@ -4330,7 +4349,9 @@ components:
       type: object
       required: [address]
       additionalProperties: false
-      description: a server that exists already, which FrameDB uses and never starts or stops
+      description: >-
+        A server that exists already, which FrameDB uses and never starts or stops. An update replaces the user, the database
+        and TLS too, but a bucket keeps the name of its database.
       properties:
         address: {type: string, description: 'host:port'}
         fallbacks: {type: string, description: 'up to 15 further host:port of the same database, separated by commas; all clients use the one that status.url names'}

@@ -34,7 +34,8 @@ func unfence(ctx context.Context, rdb *redis.Client) error {
 }
 
 // mayFence reports whether the cluster's settings leave both fence parameters unset, so
-// that the agent may change them.
+// that the agent may change them. A user who sets min-replicas-to-write must keep it at 1 or
+// more, or a planned failover has no fence and may lose writes.
 func (p *planner) mayFence() bool {
 	return p.Cluster.Settings[minReplicasName] == "" && p.Cluster.Settings[maxLagName] == ""
 }

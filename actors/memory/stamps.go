@@ -59,6 +59,8 @@ func (s *stamper) review(in *Input, status *wire.ClusterStatus) (*Member, deploy
 	}
 	s.wasDown, s.gaveUp = false, false
 
+	// An outdated master may accept writes until a newer backup replaces it. Only this owner's memory
+	// shows that, so the loss goes unreported if the owner restarts or changes meanwhile.
 	number := record.Number(master.stamp)
 	if s.master.acceptsWrites() && s.master.Info.Origin.RunID != master.Info.Origin.RunID && newest.IsOlder(record.Number(s.master.stamp), number) {
 		status.PartialLoss = partialLoss(in.Now, wire.LossOutdatedMaster, master.ID)

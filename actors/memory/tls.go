@@ -19,7 +19,8 @@ import (
 //  4. Restart the Sentinels, one at a time.
 //  5. Close the connections that still use the former protocol, and store the new state.
 //
-// A renewal consists of steps 2 and 4.
+// A renewal consists of steps 2 and 4. If the owner stops between steps 3 and 4, no failover is
+// possible until an owner has finished the switch.
 
 // tlsTimeout is how long a step waits for a server that does not answer. The switch then
 // goes on without it, because no failover is possible in the middle.

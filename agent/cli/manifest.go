@@ -24,7 +24,8 @@ func exportCommand(a *command.App) *cobra.Command {
 		Short: "Print the deployment's settings as a file for apply",
 		Long: `Print the clusters, persistent instances, buckets, links, mappings, ingestions and
 permanent groups as YAML. Frames, objects and passwords are not exported; the file names
-other files that hold the passwords.`,
+other files that hold the passwords. Only root and the agent's user, on its socket, learn
+which instances have a password of their own. For other callers, each instance names a file.`,
 		Example: "  framedb export > framedb.yaml",
 		RunE: a.Run(func(ctx context.Context, s *command.Session, _ []string) error {
 			d, err := manifest.Observe(ctx, s.Client)
@@ -71,6 +72,30 @@ ingestions and permanent groups of a file like the one that export prints. Omitt
 return to their defaults, except max_memory and passwords. A file with a bad entry changes
 nothing. Neither does one that would delete frames, recordings, objects or backups, unless
 you give --delete-data.
+
+Removing a cluster, an instance or a group always needs --delete-data. These changes need it
+if they would delete something, or if apply cannot count the data:
+
+  group               keep_last, sources, node_tag
+  mapping             history, cluster, its removal
+  ingestion           retention, the removal of record
+  cluster             max_memory, an eviction policy, the removal of backup
+  bucket, instance    size, expire, storage_size, replicas.tikv, backup.keep
+
+--prune removes links without that flag, and refuses a group that has consumers. It never
+removes groups that are not permanent, or the tables of an external database.
+
+A cluster has one member by default, and a majority as its quorum. max_memory: 0 means no
+limit. The node and the node tag of a cluster cannot change. A new link without a node gets
+the agent's node, and apply does not wait for its scan. Before apply places a new source, it
+waits up to two minutes for the file's new clusters, even with --wait 0.
+
+Names and Redis settings are text as you type them, so 010 and no need no quotes. In metadata
+and parameters, write numbers, true, false and null as in JSON. Sizes and durations take
+units, and anchors work. A file may have 256 MiB.
+
+Without the permission to change cameras, --dry-run lists each camera that has a
+camera_file as changed.
 
 If --wait expires, the work continues and the exit code is 5.`,
 		Example: "  framedb apply -f framedb.yaml --prune --dry-run\n  framedb apply -f framedb.yaml",

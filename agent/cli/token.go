@@ -41,7 +41,11 @@ Programs read it from the file that ` + client.EnvTokenFile + ` names, or from a
 form http://NAME:TOKEN@host:5000. For S3, NAME is the access key and the token is the secret key.
 
 With --instances or --sources, the token reaches only what they match. Patterns may have
-* ? and [a-z].`,
+* ? and [a-z]. A pattern that matches a set covers its members. A consumer with gate-*
+may ask for gate-1?, but not for *. To list its sources, it gives the prefix gate-.
+Such a token cannot write the keys of other sources' queues and recordings.
+
+A line in a file of tokens replaces a created token with the same name or value.`,
 		Example: `  (umask 077; sudo framedb token create ada --role admin > ada.token)
   framedb token create trainer --role reader --instances 'corpus,models'
   framedb token create detector --role consumer --sources 'gate-*' --groups detector`,

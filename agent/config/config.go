@@ -142,6 +142,7 @@ type Config struct {
 	ObjectCache int64 `koanf:"object_cache"`
 	// StorageMinFree is the disk space in bytes that persistent instances leave free. The key also takes
 	// a percentage of the disk, as does ingest_spool_min_free; the field is then its lower bound.
+	// It limits FrameDB's puts, but not the programs that write with SQL.
 	StorageMinFree int64 `koanf:"storage_min_free"`
 	// StopProcessesOnExit stops Redis and the databases when the agent exits. Clusters without
 	// backup then lose their frames. Default: true only with Dev in a temporary directory.

@@ -22,6 +22,9 @@ const parallelSizes = 16
 
 // Sizes exports the used bytes and the limits of the instances that this node owns. A scrape needs no
 // token, so it only reads what Measure has found.
+//
+// A cluster's used bytes include its replication backlog, and large objects that were just deleted.
+// The limit of an instance on TiKV is the size of a volume, so puts may be refused well below it.
 type Sizes struct {
 	Node wire.NodeName
 	View func() *state.View

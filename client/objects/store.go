@@ -71,7 +71,8 @@ type PutOptions struct {
 	// MasterOnly. Without MasterOnly, a write always waits for half of the cluster's members, rounded
 	// down. In a cluster of two, it does so only while the replica is online.
 	// ErrUnavailable with Field "replicas" means that the master has the write, but too few
-	// replicas confirmed it in time.
+	// replicas confirmed it in time. Repeat it without a Condition: a retry that fails its condition
+	// has not waited, so the replicas may still lack the write.
 	Replicas int
 	// ReplicaTimeout bounds the wait for replicas. The maximum and default is 10 s; with Replicas,
 	// the default is 3 s. Each 10 MiB of the object add a second.

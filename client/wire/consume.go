@@ -298,6 +298,8 @@ type ConsumedFrame struct {
 	// Dropped counts the source's frames that the group has missed, for any reason. Each missed
 	// frame is counted in only one delivered frame, so the counts can be summed. If this frame
 	// is returned to the group, its count is added to the source's next delivery.
+	// So add it to a total only when you acknowledge the frame. When a source moves, its last
+	// drops are in rare cases reported twice.
 	Dropped int64 `json:"dropped,omitempty"`
 	// DroppedBefore is like Dropped, for the origin's frames that earlier stages or its camera have
 	// missed. It does not count those that a stage chose not to forward.

@@ -1,7 +1,7 @@
 package wire_test
 
 import (
-	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -53,16 +53,19 @@ func TestSettingsMatchRedis(t *testing.T) {
 	}
 }
 
-// The manual lists every settable parameter.
-func TestSettingsAreDocumented(t *testing.T) {
+// The manual sends its reader to this error for the list of parameters.
+func TestSettingsErrorListsEachSettableParameter(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/store/clusters.md")
-	if err != nil {
-		t.Fatal(err)
+	err := wire.RedisSettings{"nonsense": "1"}.Validate()
+	if err == nil {
+		t.Fatal("got no error for an unknown parameter, want one")
 	}
+
+	// Whole words count, because one name may be part of another, as hz is of dynamic-hz.
+	words := strings.Fields(strings.ReplaceAll(err.Error(), ",", " "))
 	for _, name := range wire.SettableParameters() {
-		if !strings.Contains(string(page), "`"+name+"`") {
-			t.Errorf("docs/store/clusters.md does not name %s", name)
+		if !slices.Contains(words, name) {
+			t.Errorf("got %q, want it to name %s", err, name)
 		}
 	}
 }

@@ -91,7 +91,7 @@ type ExternalStorage struct {
 	Database string `json:"database,omitempty"` // default DefaultDatabase; it must exist unless User may create it
 	TLS      bool   `json:"tls,omitempty"`
 	// CA holds the certificates, in PEM format, that verify the server instead of the
-	// system's. It requires TLS.
+	// system's. It requires TLS. The server's certificate must name the host of its address.
 	CA string `json:"ca,omitempty"`
 	// Fallbacks holds further addresses of the same database, separated by commas, such as the
 	// other nodes of a Galera cluster. All clients use one address at a time, which

@@ -62,6 +62,7 @@ func hasBrowserAgent(r *http.Request) bool {
 
 // KeepFromOtherOrigins stops pages of other origins from using a response of this type as a script or a style,
 // which would show them its content. With nosniff, browsers run no other type. Pictures stay free to embed.
+// A site in s3_cors_origins can still load such an object through S3, with the attribute crossorigin.
 func KeepFromOtherOrigins(h http.Header, contentType string) {
 	// Each of JavaScript's many types has this word, and browsers take any type of a list.
 	contentType = strings.ToLower(contentType)

@@ -16,6 +16,7 @@ import (
 
 // A job on recordings has Frames, and the folder of all recordings. Its inputs are the segments of pictures.
 // Their results outlive them, and package recording reads those by time.
+// They replace the results of the recorded stage with the job's name, also if the job has a narrow token.
 
 const (
 	// segmentsAtOnce is how many segments in a row a worker gets, so that a tracker seldom starts again.

@@ -19,6 +19,7 @@ const (
 	// silenceTimeout is how long the last report stands for a server that does not answer.
 	silenceTimeout = 30 * time.Second
 	// floorEvery is how often the active member reports a synced position, while the data changes.
+	// So a cold start cannot tell the current disk from one that was restored to a state within that time.
 	floorEvery = time.Minute
 )
 

@@ -35,7 +35,11 @@ the creation continues and the exit code is 5.
 
 With --each-node, create the cluster NAME-NODE for each live node of the tag that
 lacks it; repeat the command when nodes are added. Such a cluster stays on its node,
-and is removed with it. A name that does not fit is shortened with a hash.`,
+and is removed with it. A name that does not fit is shortened with a hash.
+New ones get the settings that the others share, and backup and TLS if any has them.
+
+--backup and --each-node prevent that a cluster is recreated empty. A cluster that you
+remove and create again gets other ports.`,
 		Example: "  framedb cluster create cameras --node-tag node-1 --replicas 3 --max-memory 4GiB\n  framedb cluster create cameras --node-tag site --each-node",
 		Args:    cobra.ExactArgs(1),
 		RunE: a.Run(func(ctx context.Context, s *command.Session, args []string) error {
@@ -54,8 +58,8 @@ and is removed with it. A name that does not fit is shortened with a hash.`,
 	f.BoolVar(&o.tls, "tls", false, "require TLS on the TCP ports of Redis and Sentinel")
 	f.Var(&o.maxMemory, "max-memory", "memory limit of each member, such as 4GiB (default: a quarter of its node's memory, shared by the members there)")
 	f.StringVar(&o.policy, "max-memory-policy", "", "eviction policy of a full member: "+strings.Join(allowedMemoryPolicies(), ", ")+" (default noeviction: it refuses writes)")
-	f.DurationVar(&o.downAfter, "down-after", 0, "time without a reply after which a member is considered down (default 1m0s)")
-	f.DurationVar(&o.failTO, "failover-timeout", 0, "Sentinel's failover-timeout (default 18s)")
+	f.DurationVar(&o.downAfter, "down-after", 0, "time without a reply after which a member is considered down (default 1m, or 5s across nodes)")
+	f.DurationVar(&o.failTO, "failover-timeout", 0, "Sentinel's failover-timeout (default 18s, or 4s across nodes)")
 	f.IntVar(&o.parallelSyncs, "parallel-syncs", 0, "replicas that copy from a new master at once (default 1)")
 	o.settings.addSet(cmd)
 	f.DurationVar(&o.wait, "wait", command.DefaultWait, "how long to wait until it is ready")
@@ -133,8 +137,11 @@ func clusterScale(a *command.App) *cobra.Command {
 	var replicas, quorum int
 	var wait time.Duration
 	cmd := &cobra.Command{
-		Use:               "scale NAME --replicas N",
-		Short:             "Change how many members a cluster has",
+		Use:   "scale NAME --replicas N",
+		Short: "Change how many members a cluster has",
+		Long: `Change how many members a cluster has. The data stays, and the cluster is degraded for
+a few seconds after a removal. Each member keeps its --max-memory, so lower that when
+you add members on one node.`,
 		ValidArgsFunction: a.CompleteClusters(1),
 		RunE: a.Run(func(ctx context.Context, s *command.Session, args []string) error {
 			var update wire.UpdateCluster

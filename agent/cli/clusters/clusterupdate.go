@@ -84,7 +84,15 @@ func clusterUpdate(a *command.App) *cobra.Command {
 		Long: `Change the settings of a cluster while it runs; omitted settings are unchanged.
 
 --set takes parameters of redis.conf, for all members. --unset stops managing a
-parameter: members keep its current value until they restart.`,
+parameter: members keep its current value until they restart.
+
+The default --max-memory follows the memory of the node, or of the agent's container,
+except on Kubernetes. A value that you have set stays.
+
+--backup=false deletes the members' files. Without backup, FrameDB also deletes a dump.rdb
+beside a running member, so take snapshots with redis-cli --rdb FILE, and not with SAVE.
+To restore older files, stop all members, and replace the folder appendonlydir of each,
+because the newest backup wins.`,
 		Example:           "  framedb cluster update cameras --set maxmemory-policy=allkeys-lru --set hz=20\n  framedb cluster update cameras --max-memory 8GiB",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.CompleteClusters(1),

@@ -36,8 +36,15 @@ to send from its disk. It then lists what stays, with the command that moves it.
 If a source or a group still needs the node, the exit code is 4.
 
 Buckets and linked files stay. For a maintenance, leave them there: they are unavailable
-while the node is off. To retire the node, copy a bucket's folder to another one, run
-bucket remove --keep-data, copy what has changed, and run bucket adopt there.
+while the node is off. To retire the node, move them with bucket move and bucket link.
+
+framedb node list shows the node as draining while anything needs it, such as a bucket,
+and then as drained. Switched off, a draining node shows as dead, and a drained one as
+off. That degrades the deployment only if it has a vote, a database or a member of a
+cluster across nodes. A reboot before the drain is complete counts as a loss of frames.
+
+On Kubernetes, a cordon drains a node too, and uncordon ends only that drain. A cordoned
+agent keeps its vote if fewer than three voters would remain.
 
 If --wait expires, the drain continues and the exit code is 5.`,
 		Example:           "  framedb node drain node-3 && framedb node drain node-3 --undo",

@@ -32,7 +32,10 @@ refused with NOPERM.
 After a stop, a cluster may wait for members whose data may be newer. --force
 ends that wait: the member of --to becomes master, and the writes that it lacks
 are lost, even if the others return. An expired --wait does not undo that.
-If the cluster waits for no member, --force makes an ordinary failover.`,
+If the cluster waits for no member, --force makes an ordinary failover.
+
+If the master still runs on a node that you have removed, stop the Redis, Sentinel and
+forwarder there. Sentinel then promotes a replica.`,
 		Example:           "  framedb cluster failover cameras\n  framedb cluster failover cameras --to cameras-redis-node-1",
 		ValidArgsFunction: a.CompleteClusters(1),
 		RunE: a.Run(func(ctx context.Context, s *command.Session, args []string) error {

@@ -48,7 +48,11 @@ Give each agent its two files and ca.crt as tls_cert_file, tls_key_file and
 tls_ca_file. Keep ca.key off the servers: whoever has it can join the deployment.
 
 For clusters with TLS, also give it HOST_redis.crt and HOST_redis.key as
-redis_tls_cert_file and redis_tls_key_file.`,
+redis_tls_cert_file and redis_tls_key_file.
+
+A certificate for Redis from another tool must be valid for framedb-redis. It must not
+be valid for framedb-agent, be an authority or have the agent's key, because Redis could
+then pose as an agent. With an intermediate authority, tls_ca_file needs its root too.`,
 		Example: "  framedb certs 192.0.2.1 192.0.2.2 192.0.2.3",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, hosts []string) error {

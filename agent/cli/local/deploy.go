@@ -32,7 +32,7 @@ what kubectl apply -k applies, because both use the same library. The overlays a
 
   base            an agent on each node, three nodes or more
   single          one node, such as a laptop's
-  production      the base with encrypted gossip, and more memory
+  production      the base with TLS, and more memory
   example-app     an application for a running deployment, which reads frames
                   through the node's sockets
   example-job     workers that process a bucket's folder; --image is their image

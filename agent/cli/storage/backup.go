@@ -111,6 +111,10 @@ func backupInit(a *command.App) *cobra.Command {
 a marker. An agent writes nothing to a directory without that marker, because its
 disk may not be mounted. So mount the disk first.
 
+Backups leave 64 MiB of the disk free, or 5 % if that is less, so that you can still
+delete them. If nodes mount different disks there, a backup can be restored only
+through the agent that has made it.
+
 Run it on the agent's machine. It needs no agent, and can be repeated.`,
 		Example: "  framedb backup init /mnt/backup",
 		RunE: func(cmd *cobra.Command, args []string) error {

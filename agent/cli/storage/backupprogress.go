@@ -31,7 +31,9 @@ func backupCreate(a *command.App) *cobra.Command {
 		Short: "Back up an instance, or some of its objects",
 		Long: `Back up an instance, or some of its objects. Each object is saved in a consistent
 state from some moment during the backup. Data that earlier backups already hold is
-not uploaded again. Repeat an interrupted backup to resume it.`,
+not uploaded again. Repeat an interrupted backup to resume it.
+
+A damaged object fails the backup, unless an earlier backup has its intact bytes.`,
 		Example: "  framedb backup create archive\n  framedb backup create corpus --name before-upgrade --prefix crops/",
 	}, func(ctx context.Context, s *command.Session, target wire.BackupTargetName, args []string) error {
 		in.Target = target
@@ -79,7 +81,12 @@ func backupRestore(a *command.App) *cobra.Command {
 other. Existing objects that differ are kept unless --overwrite is given; objects
 that are not in the backup stay as they are. Repeat an interrupted restore to resume
 it. Objects that are damaged in the backup are named, and the command fails after it
-has restored all others. The NAME latest stands for the newest complete backup.`,
+has restored all others. The NAME latest stands for the newest complete backup,
+and is refused if that choice is in doubt.
+
+Objects keep their expiry times. A restore cannot write into a link. Link the same files
+to the same folder again, and the results of their jobs count again. A row that another
+program has changed by SQL is replaced only with --overwrite.`,
 		Example: "  framedb backup restore archive before-upgrade\n  framedb backup restore archive before-upgrade --to corpus --prefix crops/ --overwrite",
 	}, func(ctx context.Context, s *command.Session, target wire.BackupTargetName, args []string) error {
 		in.Target = target
@@ -140,6 +147,12 @@ func backupVerify(a *command.App) *cobra.Command {
 	return withTarget(a, &cobra.Command{
 		Use:   "verify ID NAME",
 		Short: "Read a whole backup and verify its checksums",
+		Long: `Read a whole backup and verify its checksums.
+
+Data also counts as damaged if the target keeps answering it with an error such as 503,
+so repeat the command after such a fault. A damaged backup is still reported after a
+new backup has made it restorable. If its list of objects is damaged, the keys in that
+part are unknown, and count as lost.`,
 	}, func(ctx context.Context, s *command.Session, target wire.BackupTargetName, args []string) error {
 		draw, done := progressBar(s, "verifying")
 		report, err := s.Client.VerifyBackup(ctx, wire.FrameDBID(args[0]), wire.BackupName(args[1]), target, draw)

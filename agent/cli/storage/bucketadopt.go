@@ -26,11 +26,24 @@ server. Its objects, results, recordings, links and size are as before. A bucket
 that is live on another node is refused.
 
 The command then names each object whose file is missing, and fails if there is one.
+It is safe to repeat. A bucket keeps its name: if a new bucket has taken that name,
+remove the new one with --keep-data. A bucket on TiDB cannot be adopted.
+
+Before you adopt a copy, stop the previous agent, whose programs could still put
+objects. If that agent returns and sees the adopted folder, it serves nothing from it:
+run bucket remove --keep-data there, or stop the adopter and adopt the bucket back.
+Links move along if their node is down or the bucket is in a set.
 
 --rebuild keeps the former database, and makes a new one from the record that each
 file has, and from the rows that can still be read. Objects up to 128 KiB have no
 file: framedb backup restore adds those that are lost. framedb bucket repair does both.
 On a terminal, it asks before it rebuilds a healthy bucket.
+
+During a rebuild, the bucket answers no call, and a repeated command only waits.
+rebuild.json in the folder lists the files that were left out. With an external
+database, first rename or drop the bucket's tables. A bucket in a store has no records.
+To undo a rebuild, run bucket remove --keep-data, put .set-aside-NAME-TIME in place of
+the folder database (or sqlite), and adopt the bucket. That loses all later changes.
 
 If --wait expires, the adoption continues and the exit code is 5.`,
 		Example: "  framedb bucket adopt corpus\n  framedb bucket adopt corpus --node n4\n  framedb bucket adopt corpus --rebuild",

@@ -64,6 +64,13 @@ its camera's node. If the agent's node has no tag, all nodes get one. Repeat the
 command after you have added a node. With --copies 3, three nodes of the tag each
 keep all objects, and the bucket survives the loss of one.
 
+A new member of a set gets the set's size, backup schedule and external server. The tag
+only chooses the node: a bucket stays there when the node's tags change.
+
+The files of --store lie below PREFIX/NAME.IDENTITY/. After --keep-data or a lost
+deployment, repeat the command with --identity to get such a bucket back. Never let two
+deployments use one bucket.
+
 If --wait expires, the creation continues and the exit code is 5.`,
 		Example: "  framedb bucket create corpus --size 500Gi\n  framedb bucket create archive --node-tag site --each-node\n" +
 			"  framedb bucket create corpus --node-tag site --copies 3\n" +
@@ -188,7 +195,9 @@ stands for all its members, each of which gets the whole --size.
 
 --expire deletes the objects of a folder once they have reached an age since their last
 put, also those that exist already. A new or shorter rule first counts them, and asks
-for confirmation if stdin is a terminal.`,
+for confirmation if stdin is a terminal. A copy, a move or a restore counts as a put.
+Rules skip linked files, recordings, parts of uploads and the definitions of jobs. A job's
+result goes only with its input. Rules pause without a leader, and while a clock is wrong.`,
 		Example: "  framedb bucket update corpus --size 2Ti\n  framedb bucket update corpus --size none\n" +
 			"  framedb bucket update inbox --expire raw/=7d --expire tmp/=1h\n" +
 			"  framedb bucket update corpus --backup '0 3 * * *' --backup-target s3 --backup-keep 7",

@@ -20,7 +20,11 @@ func bucketCheck(a *command.App) *cobra.Command {
 their files. The command fails if an object is damaged or could not be checked.
 A damaged object stays marked until it is restored, replaced or deleted, or until
 a check finds it whole again. Files that belong to no object are named and kept.
-Of three copies, each checks its own files, and replaces bad ones from the others.`,
+Of three copies, each checks its own files, and replaces bad ones from the others.
+
+The exit code is 1 for damage, and 5 if a disk, a store or a node does not answer.
+The check bypasses all caches, skips keys that are created meanwhile, and rewrites the
+records that a rebuild needs. It does not look for unknown files in an S3 store.`,
 		Example:           "  framedb bucket check corpus",
 		ValidArgsFunction: a.CompleteFrom(1, command.BucketNames, nil),
 		RunE: a.Run(func(ctx context.Context, s *command.Session, args []string) error {

@@ -37,7 +37,17 @@ ORIGIN is a directory below an entry of the agent's setting origins, or NAME:PRE
 for an S3 entry. An agent with --dev takes any directory from its own user.
 With the name of a set, each member links that path on its own node.
 Link the same folder again to change it. Its patterns stay unless you give --exclude,
-and --exclude '' drops them. Repeat the other flags that should stay.`,
+and --exclude '' drops them. Repeat the other flags that should stay.
+
+A pattern without a slash matches a name at any depth. One with a slash matches the path
+below ORIGIN. Symlinks to other files of the link are always followed. A personal agent
+follows every symlink to a file that its user can read.
+
+Linked files may have any size, never expire, and do not count towards --size. Their
+content type comes from their extension. Puts and deletes in the folder are refused.
+
+Another node takes over a --shared link within about 30s, if its setting origins allows
+the path. The link does not move back by itself.`,
 		Example: "  framedb bucket link corpus/photos/ photos\n  framedb bucket link corpus/talks/ /mnt/nas/talks --shared --exclude '*.tmp'\n" +
 			"  framedb bucket link corpus/raw/ lake:2026/raw/",
 		RunE: a.Run(func(ctx context.Context, s *command.Session, args []string) (err error) {
@@ -185,7 +195,10 @@ func bucketScan(a *command.App) *cobra.Command {
 its folder, and a read always gets the file as it is now.
 
 An origin that looks like a missing mount is unavailable, and its listing stays.
-If its files are really gone, give --force.`,
+If its files are really gone, give --force. That also accepts a directory that has been
+replaced, which linking it again does not.
+
+No timer starts a scan. A scan leaves out a file that keeps changing for 2s.`,
 		Example:           "  framedb bucket scan corpus/photos/\n  framedb bucket scan corpus/photos/2026/",
 		ValidArgsFunction: a.CompleteFrom(1, linkNames, nil),
 		RunE: a.Run(func(ctx context.Context, s *command.Session, args []string) error {
@@ -254,7 +267,7 @@ func bucketUnlink(a *command.App) *cobra.Command {
 	return &cobra.Command{
 		Use:               "unlink BUCKET/FOLDER/",
 		Short:             "Remove a link; its files and the results of its jobs stay",
-		Long:              "Remove a link. Its files stay as they are. The results of its jobs stay too, and count\nagain when the same files are linked to the same folder.",
+		Long:              "Remove a link. Its files stay as they are. The results of its jobs stay too, and count\nagain when the same files are linked to the same folder. A running job ends with an error.",
 		Example:           "  framedb bucket unlink corpus/photos/",
 		ValidArgsFunction: a.CompleteFrom(1, linkNames, nil),
 		RunE: a.Run(func(ctx context.Context, s *command.Session, args []string) error {

@@ -63,7 +63,13 @@ The command names the objects that are gone, and those that may be back in an ol
 version. It exits with 1 unless it knows that all objects are as before. Run the jobs
 again; they compute only the missing results.
 
-It changes nothing unless framedb status advises it. Repeat it to resume it.`,
+If over 1,000 keys are lost, or their names are unknown, it restores the whole newest
+backup, which also brings back deleted objects. An object that has lost only its
+metadata keeps its bytes, and gets the entry framedb-metadata-lost. If a table's root
+page or the schema is damaged, only a backup has the small objects.
+
+It needs room for a second database, and for a further copy of a truncated SQLite file.
+It changes nothing unless framedb status advises it. Repeat it within a day to resume it.`,
 		Example:           "  framedb bucket repair corpus",
 		ValidArgsFunction: a.CompleteFrom(1, command.BucketNames, nil),
 		RunE: a.Run(func(ctx context.Context, s *command.Session, args []string) error {

@@ -38,7 +38,10 @@ A linked file has no checksum. Its copy gets its modification time, and is
 skipped while it has the same size and time.
 
 FILE may be a symbolic link, a device or a pipe. Below a directory, a symlink in the
-place of an object's file is replaced, and a device or a pipe is an error.`,
+place of an object's file is replaced, and a device or a pipe is an error. A get into
+a pipe or a device cannot resume, and may fail after some bytes, so check the exit code.
+
+In a directory, the command names a damaged object, reads the others, and then fails.`,
 		Example: "  framedb object get corpus/crops/7.png crop.png\n  framedb object get corpus/crops/ ./crops\n" +
 			"  framedb object get corpus/data.tar - | tar x",
 		ValidArgsFunction: completeObjects(a, 1, command.CompleteFiles),

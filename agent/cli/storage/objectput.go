@@ -48,7 +48,11 @@ In a directory, an object that already exists with the same bytes and metadata i
 skipped, so a repeated put sends only what differs. Symlinks to files are followed.
 Anything else that is not a file is left out, and the command then fails. The
 content type is guessed from the name unless it is given. With --replicas 1 or more,
-nothing is skipped.`,
+or with --ttl, nothing is skipped. Neither is an object with a TTL or an expiry rule.
+
+The comparison trusts the listing's checksums. If a program has overwritten an object
+directly in the database, transfer that object by its full key. After 10s without an
+agent, the exit code is 5: repeat the command to transfer the rest.`,
 		Example: "  framedb object put corpus/crops/7.png crop.png\n  framedb object put corpus/crops/ ./crops --ttl 24h\n" +
 			"  tar c data | framedb object put corpus/data.tar -",
 		ValidArgsFunction: completeObjects(a, 1, command.CompleteFiles),

@@ -22,7 +22,9 @@ cache of a node. Gets on that node then use the cache. A node fetches only what 
 lacks. The command fails with the nodes that still lack something afterwards.
 
 The agent's setting object_cache sizes the cache, which evicts the least recently used
-objects. Small objects, of up to 128 KiB, stay remote: each get asks their bucket.`,
+objects. Small objects, of up to 128 KiB, stay remote: each get asks their bucket.
+If the objects exceed a node's cache, that node fetches nothing. Warm an object again
+after its metadata has changed. Only buckets can be warmed; for a set, name a member.`,
 		Example:           "  framedb object warm models/llm/\n  framedb object warm models/llm/ --node-tag gpu",
 		ValidArgsFunction: completeObjects(a, 1, nil),
 		RunE: a.Run(func(ctx context.Context, s *command.Session, args []string) error {

@@ -20,7 +20,11 @@ func objectWatch(a *command.App) *cobra.Command {
 Deletes and linked files are not reported. The watch outlasts restarts of the agents.
 
 With -o json, each line has the object's metadata and a cursor. Give the last cursor
-to --after, and the watch also prints what was put since.`,
+to --after, and the watch also prints what was put since. After the bucket's database was
+restored, rebuilt or forced to an older copy, the watch begins again with all objects.
+
+Only buckets can be watched; for a set, watch each member. A watch writes to the bucket's
+database, so it may fail or wait on a completely full disk.`,
 		Example:           "  framedb object watch inbox/uploads/\n  framedb object watch inbox/uploads/ --existing --after \"$cursor\" -o json",
 		ValidArgsFunction: completeObjects(a, 1, nil),
 		RunE: a.Run(func(ctx context.Context, s *command.Session, args []string) error {

@@ -165,9 +165,14 @@ For files and recordings, use framedb bucket create instead.
 It runs on TiDB on Kubernetes, and by default on MariaDB elsewhere. With
 --copies 3, it always runs on MariaDB. The ENGINE column shows which.
 
+With several --external addresses, one fails if it refuses the login, takes more than 3s,
+is read-only, or is a Galera node that is not synced. FrameDB does not move back. On an
+external TiDB, grant the user CONFIG, so that FrameDB refuses puts before TiKV is full.
+
 Without --node-tag it goes to the first tag of the agent's node. Without
 --password-file it has the deployment's password. If --wait expires, the creation
-continues and the exit code is 5.`,
+continues and the exit code is 5. On Kubernetes, a TiDB instance also has its password
+in a Secret of its name, in storage_namespace.`,
 		Example: "  framedb storage create rows --node-tag site --copies 3\n  framedb storage create rows --node-tag node-1 --size 100Gi --tikv 3\n  framedb storage create rows --external db1:4000,db2:4000,db3:4000 --password-file secret",
 		RunE: a.Run(func(ctx context.Context, s *command.Session, args []string) error {
 			create := wire.CreateStorage{ID: wire.FrameDBID(args[0]), StorageSpec: wire.StorageSpec{NodeTag: wire.NodeTag(tag), Replicas: replicas, Copies: o.copies}}
@@ -242,7 +247,12 @@ func storageUpdate(a *command.App) *cobra.Command {
 		Use:   "update ID",
 		Short: "Change the settings of a persistent instance",
 		Long: `Change the settings of a persistent instance; omitted settings are unchanged.
-Parameters for a kind of server replace its previous ones; {} removes them.`,
+Parameters for a kind of server replace its previous ones; {} removes them.
+
+New parameters restart the database, and three copies one at a time. MariaDB takes them
+under the key tidb. It accepts 3,000 connections; for more, raise max_connections and
+max_prepared_stmt_count. --external keeps the user, the database and TLS, unless you give
+their flags.`,
 		Example:           "  framedb storage update rows --size 200Gi\n  framedb storage update rows --backup '0 3 * * *' --backup-target s3 --backup-keep 7",
 		ValidArgsFunction: a.CompleteStorage(1),
 		RunE: a.Run(func(ctx context.Context, s *command.Session, args []string) error {

@@ -57,7 +57,10 @@ func storageMove(a *command.App) *cobra.Command {
 
 Without --to, the new copy goes to a free node of the instance's tag. The old one is deleted once
 all three are complete. A move needs two other complete copies. If --wait expires, the move
-continues and the exit code is 5.`,
+continues and the exit code is 5.
+
+The new node must be neither draining nor ephemeral, and needs room for the copy plus 256 MiB.
+After --force, the replaced database may stay in storage/.copies of the data directory.`,
 		Example:           "  framedb storage move rows --from n2\n  framedb storage move rows --from n2 --to n2",
 		ValidArgsFunction: a.CompleteStorage(1),
 		RunE: a.Run(func(ctx context.Context, s *command.Session, args []string) error {
@@ -80,6 +83,11 @@ func bucketMove(a *command.App) *cobra.Command {
 		Long: `Move a bucket with one copy to the node of --to. It serves while its files are copied,
 and pauses for its database. The old folder is deleted after the new one has passed
 a check. To give a move up, run the command with the node that still has the bucket.
+
+A call waits up to 15s for the end of the pause. The move resumes after a crash of either
+node. Links stay on their nodes. Unless the new node has the bucket's tag, the bucket takes
+that node's first tag. If it does not start there, stop that agent, and run bucket adopt
+with the old node. To change the S3 store, create another bucket, and use object cp.
 
 Of three copies, --from names the one to replace, as for framedb storage move.
 If --wait expires, the move continues and the exit code is 5.`,

@@ -1,5 +1,8 @@
 // Package damage remembers the objects that an agent has found damaged, and reports them as
 // findings until they are replaced or deleted.
+//
+// Outside buckets, an agent learns of damage only when it reads the object itself, and only if the
+// object has at most about 6 MiB. A read that goes directly to the database is not reported.
 package damage
 
 import (

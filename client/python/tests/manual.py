@@ -3,6 +3,7 @@
     python3 client/python/check.py page FILE [COMMAND]
 
 A page runs from top to bottom in one shell, with an agent of its own that has the cluster `demo`.
+The page about three copies gets two more agents.
 COMMAND runs last, while the agent and the page's jobs are still there.
 
 - In a fence of the language `console`, each line that begins with "$ " is a command, and its output follows.
@@ -45,10 +46,13 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from agents import ROOT, Agent, program, reserve_port, write_entry_points
+from agents import ROOT, Agent, eventually, program, reserve_port, write_entry_points
 
 TIMEOUT = 240  # seconds for one step
 EXAMPLES = Path("client", "python", "examples")
+
+COPIES_PAGE = ROOT / "docs/store/copies.md"
+THREE_NODES = ("node-1", "node-2", "node-3")  # as `make cluster N=3` names them
 
 # The values that differ in each run. A shown value matches any other of its kind.
 VARIABLE = (
@@ -205,18 +209,46 @@ class Shell:
             os.killpg(self.bash.pid, signal.SIGKILL)
 
 
+def add_node(stack: contextlib.ExitStack, first: Agent, name: str) -> None:
+    """Start an agent that joins the first one, and wait until it can take a copy."""
+
+    def members() -> list[dict[str, Any]]:
+        return json.loads(first.run("status", "-o", "json"))["members"]
+
+    secret = str(first.dir / "d" / "secret")
+    agent = Agent("--join", members()[0]["gossip"], FRAMEDB_NODE_NAME=name, FRAMEDB_SECRET_FILE=secret)
+    stack.callback(agent.remove)
+    agent.start()
+
+    def has_joined() -> bool:
+        return any(member["name"] == name and member.get("alive") and member.get("tags") for member in members())
+
+    eventually(has_joined, f"{name} does not join")
+
+
 @contextlib.contextmanager
-def shell_with_agent() -> Iterator[Shell]:
-    """Yield a shell outside the checkout, in the state that the tutorial's first step leaves."""
+def shell_with_agent(nodes: tuple[str, ...] = ("node1",)) -> Iterator[Shell]:
+    """Yield a shell outside the checkout, in the state that the tutorial's first step leaves.
+
+    Each of `nodes` gets an agent, and the shell uses the first.
+    """
     with contextlib.ExitStack() as stack:
         home = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="fdbmanual", ignore_cleanup_errors=True)))
         shutil.copytree(ROOT / EXAMPLES, home / "work" / EXAMPLES)
         (home / "framedb").symlink_to(Path(program()).resolve())
 
+        # The target that docs/backups.md tells its reader to configure.
+        backups, config = home / "backups", home / "agent.yaml"
+        backups.mkdir()
+        config.write_text(f"backup_targets: [{{name: disk, directory: {backups}}}]\n")
+
         s3, camera = (f"127.0.0.1:{stack.enter_context(reserve_port()).getsockname()[1]}" for _ in range(2))
-        agent = Agent(f"--s3-listen={s3}", FRAMEDB_NODE_NAME="node1", FRAMEDB_MARIADBD="", TZ="UTC")
+        flags = f"--s3-listen={s3}", f"--config={config}"
+        agent = Agent(*flags, FRAMEDB_NODE_NAME=nodes[0], FRAMEDB_MARIADBD="", TZ="UTC")
         stack.callback(agent.remove)
         agent.start().run("cluster", "create", "demo", "--replicas", "1")
+        for name in nodes[1:]:
+            add_node(stack, agent, name)
 
         env = {name: value for name, value in os.environ.items() if not name.startswith(("FRAMEDB_", "AWS_"))}
         env["PATH"] = os.pathsep.join([str(home), str(Path(sys.executable).parent), env["PATH"]])
@@ -231,6 +263,7 @@ def shell_with_agent() -> Iterator[Shell]:
             "127.0.0.1:5000": agent.tcp,
             "127.0.0.1:5003": s3,
             "127.0.0.1:8090": camera,
+            "/mnt/backup": str(backups),
             # A busy machine may need more than the default time for a camera's first picture.
             "framedb camera add": "framedb camera add --wait 3m",
             "framedb camera update": "framedb camera update --wait 3m",
@@ -283,7 +316,8 @@ def check_models_page(shell: Shell) -> None:
 
 
 def main(page: str, command: str = "true") -> None:
-    with shell_with_agent() as shell:
+    has_copies = Path(page).resolve() == COPIES_PAGE.resolve()
+    with shell_with_agent(THREE_NODES) if has_copies else shell_with_agent() as shell:
         if Path(page).resolve() == ROOT.resolve() / "docs/jobs/quickstart.md":
             check_models_page(shell)
         else:

@@ -8,9 +8,10 @@ from pathlib import Path
 
 import pytest
 from agents import ROOT
-from manual import Shell, Step, check, check_models_page, shell_with_agent
+from manual import COPIES_PAGE, THREE_NODES, Shell, Step, check, check_models_page, shell_with_agent
 
 LATER_PAGES = [
+    "docs/backups.md",
     "docs/cameras/cameras.md",
     "docs/cameras/consumers.md",
     "docs/cameras/recording.md",
@@ -18,8 +19,10 @@ LATER_PAGES = [
     "docs/cameras/tutorial.md",
     "docs/jobs/scaling.md",
     "docs/operations/monitoring.md",
+    "docs/operations/security.md",
     "docs/store/api.md",
     "docs/store/buckets.md",
+    "docs/store/clusters.md",
     "docs/store/framedb-class.md",
     "docs/store/ingestion.md",
     "docs/store/instances.md",
@@ -29,7 +32,6 @@ LATER_PAGES = [
     "docs/store/quickstart.md",
     "docs/store/s3.md",
     "docs/store/serving-models.md",
-    "docs/store/watching.md",
 ]
 
 # The reader of these pages has started no agent.
@@ -51,6 +53,12 @@ def test_readme_prints_what_it_shows() -> None:
 def test_quickstart_of_jobs_prints_what_it_shows() -> None:
     with shell_with_agent() as shell:
         check_models_page(shell)
+
+
+@pytest.mark.slow
+def test_page_of_copies_prints_what_it_shows() -> None:
+    with shell_with_agent(THREE_NODES) as shell:
+        check(shell, COPIES_PAGE.read_text())
 
 
 @pytest.mark.slow

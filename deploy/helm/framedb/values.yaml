@@ -1,4 +1,5 @@
 # docs/kubernetes.md explains the Secrets. The defaults give the objects of deploy/kustomize/base.
+# With Argo CD or Flux, give your namespace the annotations of deploy/kustomize/base/agent/namespace.yaml.
 
 # false renders nothing. A chart that has this one as a dependency names framedb.enabled as its condition.
 enabled: true
@@ -16,8 +17,9 @@ tidbOperatorNamespace: tidb-admin
 
 # Names of Secrets that you create. An empty name switches the feature off.
 tlsSecret: ""       # tls.crt, tls.key and ca.crt for the REST API and S3
-redisTLSSecret: ""  # tls.crt and tls.key for clusters with TLS; see docs/tls.md
+redisTLSSecret: ""  # tls.crt and tls.key for clusters with TLS; see docs/operations/security.md
 tokensSecret: ""    # tokens, besides those of framedb token create
+# For narrow tokens, add the key narrow to that Secret, and set narrow_tokens_file: /etc/framedb/tokens/narrow in config.
 
 # Listen on the node's own address only, and not on all its addresses.
 listenOnNodeAddress: false
@@ -28,6 +30,8 @@ minReadySeconds: 5
 # The GOMEMLIMIT of an agent: bytes, or a size such as 640MiB, 1.5Gi or 2GB.
 goMemoryLimit: 640MiB
 # The limit also covers the database of each bucket on the node, at 256 MiB. This one leaves room for two.
+# Each further GiB fits at least two more. bucket create refuses a bucket that does not fit.
+# The rest is 640 MiB for the Go heap, 704 MiB for shared memory and 96 MiB for ingestion.
 # The request is what an agent with two buckets uses; raise it if you store frames. A lower limit lowers it too.
 resources:
   requests:
@@ -56,6 +60,7 @@ commonAnnotations: {}
 podLabels: {}
 podAnnotations: {}
 # On EKS, the annotation eks.amazonaws.com/role-arn gives a role to the entries of config that have `credentials: aws`.
+# Pod Identity needs no annotation. Restart the agents after you change the role. Without one, they get the node's role.
 serviceAccount:
   annotations: {}
 
@@ -77,7 +82,7 @@ origins: []
 supplementalGroups: []
 
 # The agents' configuration file, for keys such as stores and backup_targets. See docs/configuration.md.
-# Variables take precedence over it, also those that the chart sets.
+# Variables take precedence over it, also those that the chart sets. An agent with an unknown key does not start.
 config: {}
 # Further volumes of the agents, as in a pod: the keys of a store, or a disk for bodies_dir.
 volumes: []
@@ -89,12 +94,16 @@ env: {}
 envFrom: []
 
 # A Job runs `framedb apply` after each install, upgrade and rollback. It removes nothing. See docs/apply.md.
+# It retries for about ten minutes, also if the file has a mistake. It refuses a new or shorter expiry rule for a folder
+# with objects, so set that with `framedb bucket update` first.
+# With `helm template | kubectl apply`, delete the Jobs of app=framedb-apply before you return to values of the last hour.
 apply:
   # The file, as a map or as text: --set-file apply.file=framedb.yaml. Without one, there is no Job.
+  # In a map, quote values such as 010 and no, which Helm would read as a number and a boolean.
   file: null
   # The Secret whose keys the file may name as secrets/KEY, for example in password_file. It need not exist.
   secret: framedb-apply
-  # By default, the Job has those of the agents' tolerations that name a key.
+  # By default, the Job has those of the agents' tolerations that name a key. Set these if all nodes have taints.
   tolerations: []
 
 # Further objects of the release. A map gets the labels and annotations above. A string is rendered as a template.

@@ -1,4 +1,7 @@
 // Package traffic counts the requests for objects and their bytes, by instance, over REST and S3.
+//
+// It misses direct connections to Redis or a database, the bytes of a file that a program opens
+// after a Head, and the agent's own calls for ingestion, recordings, jobs and backups.
 package traffic
 
 import (
@@ -22,7 +25,8 @@ const (
 // Operation is what a request does, in the same words for both APIs.
 type Operation string
 
-// The values of the label operation.
+// The values of the label operation. Each part of a multipart upload is a Put, and the tar of a
+// folder is a GetMany. Other stands for the remaining calls of S3.
 const (
 	Put     Operation = "put"
 	PutMany Operation = "put_many"

@@ -39,7 +39,9 @@ func ingestionSet(a *command.App) *cobra.Command {
 		Short: "Replace the ingestion settings of a source",
 		Long: `Replace all ingestion settings of a source. Omitted settings return to their defaults,
 which suit most sources. --keep-age, --keep-bytes and --keep-frames apply to frames in
-memory; use --ttl to expire frames in a persistent instance.
+memory; use --ttl to expire frames in a persistent instance. --keep-age counts from when
+the cluster's owner first saw a frame, and starts again when the owner changes or restarts.
+--keep-bytes does not count the pixels of a local source.
 
 The command prints each input and recording that it removes, and asks first on a terminal.
 To change only some settings, use ingestion update, camera update or recording start.
@@ -48,7 +50,18 @@ With --directory, an agent ingests the pictures in each file of a directory afte
 writer has closed it. It then moves the file to --directory-done, or DELETES it.
 Without --target, deleting needs --directory-delete. With --format data and --target,
 each file of any kind is stored unchanged instead, once it has not changed for 10 s.
-Its key is its path below the directory.
+Its key is its path below the directory. Only --ttl applies to such files, and their
+extensions give their content types. A file that cannot become an object moves to the
+folder bad. To return to pictures, first set the ingestion without a directory.
+
+The agent takes the oldest file first. It ignores hidden files, symlinks, the folders bad
+and done, and partial uploads such as *.part and *.tmp. If it cannot see a file's writers,
+it keeps the stored file in the folder .framedb-*-stored for up to an hour, and stores what
+is appended. Delete that folder when you stop watching the directory.
+
+With --queue-kind stream, a group that reads but does not acknowledge keeps its entries,
+and can fill the cluster. The sorted set KEY:ingested lists the entries that wait for
+other groups, and stays when you remove the ingestion.
 
 With --camera, an agent decodes a network camera and reconnects whenever it fails.
 Responses show its URL as rtsp://host:port/...; give that form to keep the stored URL

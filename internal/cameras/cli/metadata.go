@@ -85,7 +85,10 @@ func sourceMetadata(a *command.App) *cobra.Command {
 		Use:   "metadata SOURCE",
 		Short: "Show a mapping's metadata, or change it",
 		Long: `Show a mapping's metadata. With --sizes or --ref-count, change that part of it;
-with --metadata, replace all of it.`,
+with --metadata, replace all of it.
+
+While a value is invalid, agents use its default, and clients may refuse to write directly
+to Redis. With a ref_count of 0, frame put still stores a frame, with a count of 1.`,
 	}, func(ctx context.Context, s *command.Session, m wire.Mapping, _ []string) error {
 		if flags.given(s.Cmd) {
 			object, err := flags.merge(s.Cmd, m.Metadata)

@@ -176,8 +176,11 @@ func mappingTable(s *command.Session, mappings []wire.Mapping) {
 
 func sourceReassign(a *command.App) *cobra.Command {
 	return withMapping(a, &cobra.Command{
-		Use:               "reassign SOURCE CLUSTER",
-		Short:             "Make a source write to another cluster on the same node tag",
+		Use:   "reassign SOURCE CLUSTER",
+		Short: "Make a source write to another cluster on the same node tag",
+		Long: `Make a source write to another cluster on the same node tag. Its stored frames and
+leases stay on the previous cluster. For ten minutes, the FrameDB class still reads and
+decrements the frames there, if the program has used the source before the move.`,
 		ValidArgsFunction: a.CompleteSources(a.CompleteClusters(1)),
 	}, func(ctx context.Context, s *command.Session, m wire.Mapping, args []string) error {
 		update := wire.UpdateMapping{Cluster: wire.ClusterName(args[1])}

@@ -217,6 +217,7 @@ func isOpen(v *state.View, name wire.ClusterName) bool {
 
 // choose returns the copy of a source to read. Its Pattern is nil unless the record selects
 // it. Without a record, a source keeps its node tag as long as it has a mapping there.
+// If that copy is unmapped, the group changes to another, and frames may be missing or repeated.
 //
 // Errors: ErrNotFound, ErrConflict.
 func (m *matcher) choose(v *state.View, record *state.Group, source wire.SourceID) (c state.Copy, err error) {

@@ -27,6 +27,9 @@ const (
 // clock relates the PTS of one connection to the local time. A frame's delay is its arrival minus
 // its PTS; the frame with the smallest delay is taken to have arrived at once. That holds only if
 // ffmpeg had no backlog, so the clock needs to know when it was idle.
+//
+// Erratic timestamps can put a frame's time off by up to 3 s. B-frames make it late, by about 200 ms
+// at 25 fps, unless the camera is recorded: only its packets show that delay.
 type clock struct {
 	// stampsArrivals says that a PTS is the time at which ffmpeg has read the packet.
 	stampsArrivals bool

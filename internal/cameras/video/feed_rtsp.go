@@ -33,7 +33,7 @@ func describesMJPEG(sdp []byte) bool {
 
 // describe sends the requests of RTSP that ffmpeg will begin with. ffmpeg would follow any
 // redirect with the login, and does not say what a camera has asked for. If an answer is unclear,
-// ffmpeg decides.
+// ffmpeg decides. A redirect that the camera sends only to ffmpeg goes unnoticed.
 func (c *Camera) describe(ctx context.Context, in *feed) error {
 	at, target := c.url(), c.Address.Scheme+"://"+c.Address.Host+escapedPath(c.Address)
 	for range 1 + maxRedirects {

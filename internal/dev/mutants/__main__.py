@@ -1,7 +1,20 @@
 """Tries a seeded sample of mutations in the lines that are new since BASE, and lists those that no test notices.
 
 Each test file runs once without a mutant, and then with each surviving mutant that would have made a difference in it.
-`make mutants` puts tiers.py into the path. docs/developing.md has the options.
+`make mutants` puts tiers.py into the path.
+
+A mutation makes a condition never true, drops a clause, or skips a statement. Survivors do not fail the command.
+Aim to catch 80 % at the first try. The variables of `make mutants` are:
+
+BASE         the commit to compare with, by default that of `make test-changed`. Uncommitted lines count, and moved
+             lines do not.
+PATHS        the files and folders to mutate, by default the whole product.
+COUNT, SEED  the sample.
+TESTS        the test files and folders to run, with their slow tests. Name system tests here. By default, these are
+             the mutant's package and its direct importers, or all Python files, and slow tests only in changed files.
+
+A broken guard of a deletion does delete, so the tests run in a sandbox, on a copy of the checkout. A test file that
+fails there without a mutant is named and left out.
 """
 
 import argparse

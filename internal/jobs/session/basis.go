@@ -184,7 +184,8 @@ func (se *session) taskOfResult(l *lease) (*schedule.Task, error) {
 	return &task, nil
 }
 
-// contentOfInput returns the checksum of the bytes that a call has got, or zero.
+// contentOfInput returns the checksum of the bytes that a call has got, or zero. It misses a large file that
+// was overwritten in place during the call, and has kept its size and time.
 func (se *session) contentOfInput(t *schedule.Task, b basis) (objects.Sum, error) {
 	if b.content != (objects.Sum{}) {
 		return b.content, nil
@@ -201,7 +202,8 @@ func (se *session) contentOfInput(t *schedule.Task, b basis) (objects.Sum, error
 	return content, err
 }
 
-// contentOfSource prefers the checksum that the first step has recorded.
+// contentOfSource prefers the checksum that the first step has recorded. So it misses a file that was replaced
+// with the same size and time while a later step read it, if the original is back before the next run.
 func (se *session) contentOfSource(source *schedule.Task, took time.Duration) (objects.Sum, error) {
 	if source.Content != (objects.Sum{}) {
 		return source.Content, nil

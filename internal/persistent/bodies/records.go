@@ -10,6 +10,7 @@ const MaxRecord = 9 << 20
 type Recorder interface {
 	// WriteRecord returns nil if the record is written, or if its body is gone. The record is synced within
 	// 5 s, and before the Store removes an earlier version of its key. All records of one body are equal,
-	// so it may be repeated, also concurrently.
+	// so it may be repeated, also concurrently. If the agent is killed before that sync, a power cut
+	// can take the record until the kernel has written it.
 	WriteRecord(ctx context.Context, name Name, record []byte) error
 }

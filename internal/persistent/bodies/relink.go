@@ -10,7 +10,8 @@ import (
 // ErrNotRelinked is returned when Relink has changed nothing, and a copy of the object may succeed.
 var ErrNotRelinked = errors.New("the body cannot be linked to a new version")
 
-// Linker gives a body a second name, without writing its bytes.
+// Linker gives a body a second name, without writing its bytes. Without one, a change of metadata
+// rewrites the object: with three copies, in an S3 store, and on a disk without hard links.
 type Linker interface {
 	// Link returns nil only if the new name survives a power failure. Store.Remove takes either name
 	// away, and leaves the other. After an error, the new name may exist until Remove.

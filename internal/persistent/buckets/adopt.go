@@ -21,7 +21,7 @@ type Folder struct {
 }
 
 // FindFolder returns the folder to adopt. An empty identity stands for the only folder of that name.
-// It changes nothing.
+// It changes nothing. It notices another agent on the same folder, but not one that serves a copy.
 //
 // Errors: ErrNotFound, ErrInvalidArgument (there are several), ErrConflict (it is not a bucket's, or
 // another agent serves it), ErrUnavailable.

@@ -24,6 +24,8 @@ func (s *Service) Cache() *objectcache.Cache { return s.cfg.Cache }
 
 // PruneCache deletes the cached objects of instances that have been removed. The view must have
 // caught up since the agent's start.
+//
+// A deleted object may stay on the cache's disk until it is evicted or pruned, but no call can request it.
 func (s *Service) PruneCache() {
 	view := s.cfg.View()
 

@@ -120,7 +120,8 @@ func (d Dir) DeleteAriaLog() error {
 	return atomicfile.SyncDir(d.join(dataName))
 }
 
-// listFiles returns the files that a check can judge, sorted by name.
+// listFiles returns the files that a check can judge, sorted by name. MariaDB's system tables in
+// Aria and InnoDB's redo log are not among them.
 func (d Dir) listFiles() (files []listedFile, err error) {
 	err = fs.WalkDir(os.DirFS(d.join(dataName)), ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() || (!pageFileName.MatchString(name) && !ariaLog.MatchString(name)) {

@@ -26,7 +26,7 @@ import (
 //	24  2 bytes  its type; with the highest bit, the rest is the size of a compressed page, in units of 256 bytes
 //	-4  4 bytes  the CRC-32C of all before
 //
-// A page that was never written has only zeros.
+// A page that was never written has only zeros. So a page that a disk has filled with zeros passes as unused.
 const (
 	pageSize     = 16 << 10
 	numberOffset = 4

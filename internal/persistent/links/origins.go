@@ -30,6 +30,7 @@ type OriginsConfig struct {
 	// Dev accepts the links that this agent has granted to its own user.
 	Dev bool
 	// Reserved has the agent's own directories and secrets. No origin may contain one, or lie in one.
+	// A second mount of a directory is recognized, but a hard link or a mount of a single file is not.
 	Reserved []string
 	// LeavesOutReserved allows an origin that contains reserved directories, and does not show those.
 	// All secrets must lie in them.

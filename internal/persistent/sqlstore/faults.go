@@ -81,6 +81,7 @@ func classifyNumber(err *mysql.MySQLError) (fault, error) {
 	if isAboutDamage(err) {
 		return final, PageError("the database is damaged: %v", err)
 	}
+	// After KILL of a TiDB session, its locks may block writes to its objects for about 20 s.
 	switch err.Number {
 	case 1213, 1205, 1020, // deadlock, lock wait timeout, a row newer than the snapshot; on Galera also a failed certification or wsrep_sync_wait
 		8002, 8005, 8022, 9007, // TiDB: write conflicts, and a transaction to retry

@@ -21,6 +21,7 @@ func (s Space) Room() int64 { return max(s.Usable-s.Used, 0) }
 
 // ForObjects returns how many bytes of objects fit while they are being replaced all the
 // time. The rest holds the logs, and deleted versions until TiKV has collected them.
+// TiKV rewrites a file of large values only when half of it is deleted.
 func (s Space) ForObjects() int64 { return s.Usable / 4 * 3 }
 
 // Puts leave a margin of a tenth of each volume, up to maxMargin, above TiKV's reserve. Inside

@@ -16,7 +16,12 @@ const metricsPage = "../../../docs/reference/metrics.md"
 
 const metricsIntroduction = "# Metrics\n\n" +
 	"This page is generated from the source code; `make docs` updates it. [Monitoring](../operations/monitoring.md) shows how to collect the metrics.\n\n" +
-	"A metric may be absent until it has a value. Each agent also exports the usual `go_*` and `process_*` metrics.\n"
+	"A metric may be absent until it has a value. Each agent also exports the usual `go_*` and `process_*` metrics.\n\n" +
+	"In the metrics of instances, `api` is `rest` or `s3`, and `kind` is `memory` or `storage`. A member counts under its cluster's name, and an unknown ID under `(unknown)`. " +
+	"`fault` is `server` for 429, a 5xx other than 501, and a download that the agent breaks off. " +
+	"The bytes omit direct connections, files that a program opens on the bucket's node, and the agent's own reads and writes.\n\n" +
+	"A cluster's used bytes include the replication backlog, and a deleted large object for a minute. On TiKV, puts can be refused well below the limit. " +
+	"The owner measures a cluster about every 5 s and a persistent instance every 10 s, so a scrape sends no query.\n"
 
 // metricSections lists the page's sections, with the prefixes of their metrics after "framedb_".
 // The first section has all other metrics.

@@ -69,6 +69,7 @@ type Restored struct {
 // not at all. One that is damaged, or that the instance refuses, causes an error only after all
 // others are restored. Objects that are not in the backup are left alone.
 // After an error or a crash, call Restore again: it skips what was restored.
+// A restored object keeps its expiry, but gets the time of the restore.
 //
 // Errors: ErrNotFound (the backup, or a key or a prefix of Selection in it), ErrCorrupt, ErrInvalidArgument,
 // that of the first lost object (ErrConflict if it lies in a link), those of the store, and those of Repository.

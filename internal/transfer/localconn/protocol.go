@@ -45,6 +45,7 @@ const (
 	// WithInfo asks for the objects.Info in JSON, as the Extra of Bytes and File.
 	WithInfo Flags = 1 << iota
 	// Unverified says that the client verifies a File. The reply to a Get is then followed by SumsLength bytes.
+	// Without it, as for Python, the agent verifies the file first, and damage before the client's read goes unnoticed.
 	Unverified
 )
 

@@ -21,7 +21,19 @@ _GENERAL_OPTIONS = (
 
 
 class FrameDBFileSystem(ObjectFileSystem):
-    """The objects of all instances, with the paths "ID/key". Its options are the arguments of `framedb.connect`."""
+    """The objects of all instances, with the paths "ID/key". Its options are the arguments of `framedb.connect`.
+
+    A missing key raises FileNotFoundError, and a refused token PermissionError. A missing instance raises
+    NotFoundError. No call creates or removes an instance. A folder exists while it has an object, and `mv` of a
+    folder is not atomic.
+
+    A file for writing waits in TMPDIR up to 256 MiB, and streams beyond that. It cannot seek or be read. The mode "a"
+    transfers the whole object both ways, and `close` raises ConflictError if the object has changed meanwhile.
+
+    A file that is dropped or left open is stored, unless an exception passes or the program ends with one or with
+    `sys.exit`. So use `with`: a program that catches its own error and then drops the file stores a part. So does
+    Python 3.14's `gzip.open` around the file, if only the garbage collector closes it.
+    """
 
     protocol = "framedb"
 

@@ -58,6 +58,9 @@ class Objects(ObjectDataset, Dataset[Any]):  # type: ignore[misc]  # where torch
 
     Links are scanned first. The keys and the labels are then read once, and stay in memory. A batch's bytes are read
     in one request, so an object that was deleted meanwhile raises NotFoundError. Workers may be forked or spawned.
+    A replaced object comes with its old label. `key(i)` names an item's object.
+
+    The folder cannot be in a set. A whole bucket comes without the results of its jobs, and without its recordings.
 
     Raises NotFoundError if there are no objects.
     """

@@ -106,7 +106,10 @@ class FrameDB:
         k: dict[str, Any] | None = None,
         cb: FramesCallback | None = None,
     ) -> tuple[bool, str]:
-        """Read keys in the background and call `cb`, or the channel's callback, with the result and `k`."""
+        """Read keys in the background and call `cb`, or the channel's callback, with the result and `k`.
+
+        The call blocks while 1,024 reads are queued.
+        """
         if sourceID not in self._readers:
             return False, f"source {sourceID} has no frames channel: call register_frames_channel first"
         usual, waiting = self._readers[sourceID]
@@ -141,7 +144,11 @@ class FrameDB:
         self._serializer = cb
 
     def push_sync(self, connection: RedisConn, outputs: dict[str, Any]) -> tuple[bool, str]:
-        """Store outputs by key, all of them or none."""
+        """Store outputs by key, all of them or none.
+
+        Strings and numbers, and lists and dicts of these, are stored as text. Other values that are not bytes, such
+        as arrays, need a serializer.
+        """
         if self._serializer:
             success, outputs = self._serializer(outputs)
             if not success:
@@ -153,7 +160,11 @@ class FrameDB:
         return True, f"stored {len(outputs)}"
 
     def register_frame_delete_channel(self, sourceID: str) -> tuple[bool, str]:  # noqa: N803
-        """Make `decr_batch_keys` asynchronous for the source."""
+        """Make `decr_batch_keys` asynchronous for the source.
+
+        That call then blocks only while 1,024 batches are queued. The channel drops a batch whose outcome stays
+        unknown for nine minutes. At exit, the program waits up to 10 s for each channel, and logs what is left.
+        """
         if sourceID in self._deleters:
             return False, f"source {sourceID} has a delete channel"
 
@@ -168,6 +179,7 @@ class FrameDB:
     def decr_batch_keys(self, sourceID: str, keys: dict[str, tuple[int, list[str]]]) -> tuple[bool, str]:  # noqa: N803
         """Decrement frames: `{"ref__<frame>": (by, sizes)}`. At zero, the count and these sizes are deleted.
 
+        An empty list of sizes means the required sizes, or all sizes if none are set.
         With a delete channel that is done in the background, with retries, and before the program ends.
         A batch above 10,000 keys or 1 MiB is applied in several steps.
         """

@@ -1,5 +1,6 @@
 # Links may show the claim framedb-origin, which you create, at /origins/files. Every node must be able to mount it.
 # While a node cannot, its agent cannot start again, and its stored buckets are down too.
+# This component sets a variable, which replaces the origins of a configuration file.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:

@@ -1,4 +1,5 @@
-# Beside overlays/production: the certificate for clusters with TLS, from the Secret framedb-redis-tls. See docs/tls.md.
+# Beside overlays/production: the certificate for clusters with TLS, from the Secret framedb-redis-tls.
+# Its keys are tls.crt and tls.key. Each cluster's own Secret gets a copy, so give applications no access to that.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:

@@ -1,4 +1,5 @@
-# The agents also accept the tokens in the Secret framedb-tokens, which is made by hand: docs/kubernetes.md.
+# The agents also accept the tokens in the Secret framedb-tokens, which you create. Its key tokens has a
+# file of tokens: docs/operations/security.md.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:

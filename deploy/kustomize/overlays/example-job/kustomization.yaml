@@ -1,5 +1,7 @@
 # Workers that process the folder corpus/photos/, and then end.
 # Their namespace may enforce the Pod Security level "restricted": docs/kubernetes.md.
+#
+# Files other than images fail the Job, unless the program gives kind="image".
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: framedb-example

@@ -53,7 +53,7 @@ type cloud struct {
 }
 
 // TestDeploymentOutlivesItsNodes does to the nodes what a cloud does, during a job and a stream of puts.
-// After the install, it gives FrameDB no command.
+// After the install, it gives FrameDB no command. The lab is one machine, without TLS or links.
 func TestDeploymentOutlivesItsNodes(t *testing.T) {
 	c := cloud{old: []labNode{1, 2, 3}, permanent: []labNode{4, 5, 6}, spot: []labNode{7, 8, 9}}
 	id := installForACloud(t)

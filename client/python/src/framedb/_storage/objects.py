@@ -56,7 +56,8 @@ class Objects:
 
     `async with db.objects(...) as store` gives the same calls for asyncio. There, `put` also takes an async iterator,
     and a put that is cancelled before its last byte stores nothing. `stream`, `list` and `items` need `async for`, and
-    `open` and `local` need `async with`. `progress` may be called in another thread.
+    `open` and `local` need `async with`. `progress` may be called in another thread. A cancelled call that uses your
+    buffer or file ends only when its transfer has stopped.
     """
 
     def __init__(self, client: Client, framedb_id: str) -> None:
@@ -104,6 +105,7 @@ class Objects:
         numbers are stored as text. Errors of the content and of `progress` are raised as they are.
 
         An open file is read from its position. It is refused if that is its end, unless the file is empty.
+        Of an array, only the bytes are stored, in row-major order.
 
         `content_type` defaults to what the key or the path's name suggests if the content is a path, as in
         `framedb object put`, and else to "application/octet-stream".
@@ -164,6 +166,9 @@ class Objects:
 
         On the node of its bucket, this maps the file that `open` gives, so only the pages that you touch are read.
         It is a copy if this node lacks the file, for an object of up to 128 KiB, and for a linked file.
+
+        A mapped view keeps the disk space of a deleted object. If the disk fails while you read the view, the program
+        ends with SIGBUS. Unlike `get`, this call may rely on an earlier verification of the file.
 
         Raises NotFoundError.
         """
@@ -246,7 +251,8 @@ class Objects:
         appears at `close`, and the file's `info` then describes it. After `abort()`, after an exception in its `with`
         block, or without `close`, the previous version stays. It also stays if `close` is called during an exception
         that has arisen since `open`, and `close` then raises an error. `write` and `close` raise the errors of `put`.
-        Past its first MiB, the file must not pause for 60 s, and must average 64 KiB/s.
+        Past its first MiB, the file must not pause for 60 s, and must average 64 KiB/s. If a file is neither closed
+        nor aborted, the program logs that, and exits with 120.
         """
         if mode not in ("rb", "wb"):
             raise invalid("mode", f'{mode!r} is not supported: give "rb" or "wb", and use io.TextIOWrapper for text')
@@ -293,6 +299,10 @@ class Objects:
         most containers, and without the agent's socket. So no write to it changes the object.
 
         A linked file differs on a node that has its directory: the path is the original, which a write changes.
+
+        The path is always a copy for an object of up to 128 KiB, outside Linux, and after a change of user. Unless it
+        is unguarded, it is also a copy for an SQLite file in WAL mode. The copies of a killed program stay in TMPDIR
+        until the same user's next program asks for a path.
 
         A key that ends with a slash, such as "llm/v1/", gives a directory with such a path for each object below it.
 
