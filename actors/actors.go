@@ -20,13 +20,15 @@ import (
 	"github.com/framedb/framedb/actors/memory"
 	"github.com/framedb/framedb/actors/memory/spread"
 	"github.com/framedb/framedb/actors/persistent"
+	"github.com/framedb/framedb/actors/persistent/member"
 	"github.com/framedb/framedb/actors/sweep"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
-	"github.com/framedb/framedb/internal/agentparts"
 	"github.com/framedb/framedb/internal/lib/crashlog"
 	"github.com/framedb/framedb/internal/memory/redisdial"
 	"github.com/framedb/framedb/internal/memory/sentinel"
+	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/routing/placement"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -90,8 +92,12 @@ type Config struct {
 	// Restarts is the policy for crashed actors. The zero value means DefaultRestarts.
 	Restarts Restarts
 
-	// Agent has the parts that only FrameDB's agent can give. Other programs leave it empty.
-	Agent agentparts.Actors
+	// Buckets has the files of buckets. It may be nil.
+	Buckets *buckets.Service
+	// Outages learns which restarts of this agent's clusters were planned. It may be nil.
+	Outages *placement.Outages
+	// Copies is nil if this agent runs no members of instances with three copies.
+	Copies *member.Copies
 }
 
 // Storage holds the dependencies for managing persistent instances.

@@ -15,17 +15,12 @@ import (
 // clusters to other nodes. They remove the clusters that name the node, and recreate the
 // others empty. Otherwise it does nothing.
 //
-// Errors: ErrConflict (the node responds, owns a persistent instance, or has a cluster or a
-// source that no other node can take; nothing was changed), and those of the store.
-func (a *Actors) GiveUpNode(ctx context.Context, name wire.NodeName) error {
-	return a.GiveUpNodeAfter(ctx, name, func(...wire.ClusterName) error { return nil })
-}
-
-// GiveUpNodeAfter is like GiveUpNode. Before it changes anything, it calls clearing with the clusters
-// that it is going to remove, so that their sources can move first.
+// Before it changes anything, it calls clearing with the clusters that it is going to remove, so that their
+// sources can move first.
 //
-// Errors: those of GiveUpNode, and that of clearing.
-func (a *Actors) GiveUpNodeAfter(ctx context.Context, name wire.NodeName, clearing func(...wire.ClusterName) error) error {
+// Errors: ErrConflict (the node responds, owns a persistent instance, or has a cluster or a
+// source that no other node can take; nothing was changed), that of clearing, and those of the store.
+func (a *Actors) GiveUpNode(ctx context.Context, name wire.NodeName, clearing func(...wire.ClusterName) error) error {
 	if err := a.cfg.Store.CatchUp(ctx); err != nil {
 		return err
 	}

@@ -23,7 +23,7 @@ func TestClusterWithBackupWaitsForNodeRemoval(t *testing.T) {
 		b1.owned("alpha", node)
 		refused := func(reason string) {
 			t.Helper()
-			if err := b2.GiveUpNode(t.Context(), node); !errors.Is(err, wire.ErrConflict) || !strings.Contains(err.Error(), reason) {
+			if err := b2.GiveUpNode(t.Context(), node, clearNothing); !errors.Is(err, wire.ErrConflict) || !strings.Contains(err.Error(), reason) {
 				t.Errorf("got %v, want a conflict with %q", err, reason)
 			}
 		}
@@ -43,7 +43,7 @@ func TestClusterWithBackupWaitsForNodeRemoval(t *testing.T) {
 		refused("none can take over")
 		b1.store.must(t, state.DrainNode{Name: secondNode})
 
-		if err := b2.GiveUpNode(t.Context(), node); err != nil {
+		if err := b2.GiveUpNode(t.Context(), node, clearNothing); err != nil {
 			t.Fatal(err)
 		}
 		b1.store.must(t, state.RemoveNode{Name: node})
@@ -53,3 +53,5 @@ func TestClusterWithBackupWaitsForNodeRemoval(t *testing.T) {
 		}
 	})
 }
+
+func clearNothing(...wire.ClusterName) error { return nil }

@@ -35,7 +35,7 @@ func (a *Actors) loops() []*task.Loop {
 	if a.cfg.Move != nil {
 		all = append(all, &task.Loop{Part: crashlog.Mover, Run: a.cfg.Move})
 	}
-	if parts := a.cfg.Agent.Copies; parts != nil {
+	if parts := a.cfg.Copies; parts != nil {
 		runner := &member.Runner{Copies: parts, Node: a.cfg.Node, Store: a.cfg.Store, Logger: a.log}
 		coordinator := &copies.Coordinator{Store: a.cfg.Store, Leader: a.cfg.Leader, Nodes: parts.Nodes, Logger: a.log}
 		all = append(all, &task.Loop{Part: crashlog.Copies, Run: runner.Run}, &task.Loop{Part: crashlog.Coordinator, Run: coordinator.Run})

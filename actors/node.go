@@ -141,7 +141,7 @@ func (n *node) cluster(kid *child, observer observer) actor.Producer {
 		Store: n.a.cfg.Store, Driver: n.a.driverOf(&kid.item), Sentinels: n.a.sentinels, Objects: n.a.cfg.Objects, Counts: n.a.cfg.Counts,
 		SettleSocket: n.a.syncTagSocket,
 		Tags:         n.a.tags, Record: record, Observer: observer,
-		Logger: n.a.log, Timing: n.a.cfg.Timing, Outages: n.a.cfg.Agent.Outages,
+		Logger: n.a.log, Timing: n.a.cfg.Timing, Outages: n.a.cfg.Outages,
 	}
 	return func() actor.Actor { return memory.New(cfg) }
 }
@@ -154,7 +154,7 @@ func (n *node) persistent(kid *child, row *wire.PersistentInstance, observer obs
 		ID: kid.Storage, Node: n.a.cfg.Node, Epoch: kid.epoch, Begin: n.mayStart(&kid.item), Lease: n.a.lease,
 		Password: n.a.cfg.Driver.Password(),
 		Store:    n.a.cfg.Store, Driver: n.a.cfg.storageDriver(row), Database: n.a.cfg.Storage.Database,
-		Backups: n.a.cfg.Storage.Backups, Objects: n.a.cfg.Objects, Buckets: n.a.cfg.Agent.Buckets,
+		Backups: n.a.cfg.Storage.Backups, Objects: n.a.cfg.Objects, Buckets: n.a.cfg.Buckets,
 		Record: record, Observer: observer, Logger: n.a.log, Timing: n.a.cfg.Timing,
 	}
 	return func() actor.Actor { return persistent.New(cfg) }

@@ -68,7 +68,7 @@ func TestClusterWhoseRedisAnswersWaitsForItsAgent(t *testing.T) {
 	})
 
 	b2.awaitMissingAgent("alpha")
-	if err := b2.GiveUpNode(t.Context(), node); err != nil {
+	if err := b2.GiveUpNode(t.Context(), node, clearNothing); err != nil {
 		t.Fatal(err)
 	}
 	s.must(t, state.RemoveNode{Name: node})

@@ -7,7 +7,6 @@ import (
 	"github.com/framedb/framedb/actors/memory"
 	"github.com/framedb/framedb/agent/config"
 	"github.com/framedb/framedb/deploy/external"
-	"github.com/framedb/framedb/internal/agentparts"
 )
 
 // startActors runs the actors once the log is replayed and the feature level is recorded. Until
@@ -27,7 +26,7 @@ func startActors(_ context.Context, a *agent) error {
 		Leader: a.isLeader, Alive: a.alive, Answers: a.responds,
 		MayTakeOver: a.store.MayTakeOver,
 		Logger:      a.log, Registerer: a.metrics, Crashes: a.crashes, Timing: config.ExtraOf(&a.cfg).Timing,
-		Agent: agentparts.Actors{Buckets: a.buckets, Outages: &a.outages, Copies: a.copyParts()},
+		Buckets: a.buckets, Outages: &a.outages, Copies: a.copyParts(),
 	})
 	if err != nil {
 		return err

@@ -31,7 +31,7 @@ import (
 	"github.com/framedb/framedb/deploy/kubernetes"
 	"github.com/framedb/framedb/deploy/process"
 	"github.com/framedb/framedb/deploy/sqlite"
-	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/httpapi/web"
 	"github.com/framedb/framedb/internal/cameras/demand"
 	"github.com/framedb/framedb/internal/cameras/groups"
 	"github.com/framedb/framedb/internal/cameras/recorder"
@@ -53,7 +53,7 @@ import (
 // agent is a running agent. Its parts start in the order listed in the start method and
 // stop in reverse order. DESIGN.md gives the reasons.
 type agent struct {
-	cfg       Config
+	cfg       config.Config
 	log       *slog.Logger
 	metrics   *prometheus.Registry
 	counters  *refcount.Counters
@@ -76,7 +76,7 @@ type agent struct {
 	certs       *certs.Certs         // nil without TLS
 	authority   *redisdial.Authority // nil without TLS
 	redisTLS    *deploy.TLS          // nil without TLS
-	tokens      *httpapi.Tokens
+	tokens      *web.Tokens
 	listeners   []net.Listener
 	s3          net.Listener // nil without s3_listen
 	store       *raftstore.Store
@@ -136,7 +136,7 @@ type agent struct {
 //
 // A startup error is a *wire.Error that names the configuration key and the remedy. The
 // end of ctx is not an error.
-func Run(ctx context.Context, cfg Config, log *slog.Logger, onReady func(Config)) error {
+func Run(ctx context.Context, cfg config.Config, log *slog.Logger, onReady func(config.Config)) error {
 	if err := config.MakeTemporary(&cfg); err != nil {
 		return err
 	}
@@ -151,7 +151,7 @@ func Run(ctx context.Context, cfg Config, log *slog.Logger, onReady func(Config)
 	}
 }
 
-func runOnce(ctx context.Context, cfg Config, log *slog.Logger, onReady func(Config)) error {
+func runOnce(ctx context.Context, cfg config.Config, log *slog.Logger, onReady func(config.Config)) error {
 	ctx, exit := context.WithCancel(ctx)
 	defer exit()
 

@@ -11,19 +11,14 @@ import (
 	"github.com/framedb/framedb/agent/personal/launcher"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/agentparts"
 )
 
-func serve(ctx context.Context, a *agent) error {
+func serve(_ context.Context, a *agent) error {
 	network := a.network()
-	parts := agentparts.API{Buckets: a.buckets, GiveUpNode: a.actors.GiveUpNodeAfter, CheckPodDatabase: a.inPod.checker()}
-	parts.CopyNodes = a.copyNodes
-	parts.Prover = a.prover
-	parts.JobWarning = config.TemporaryWarning(&a.cfg)
-	parts.ThumbnailTimeout = agentparts.ThumbnailTimeoutOf(ctx)
+	jobWarning := config.TemporaryWarning(&a.cfg)
+	var connected func() (closed func())
 	if a.cfg.Personal {
-		parts.IsPersonal, parts.Connected = true, a.idleness.Connected
-		parts.JobWarning = launcher.HomeWarning(a.cfg.DataDir)
+		jobWarning, connected = launcher.HomeWarning(a.cfg.DataDir), a.idleness.Connected
 	}
 
 	server, err := httpapi.New(httpapi.Config{
@@ -36,7 +31,9 @@ func serve(ctx context.Context, a *agent) error {
 		OtherPasswords: func() []string { return a.acceptedPasswords().Admin },
 		Logger:         a.log, Gatherer: a.metrics, Registerer: a.metrics, Specs: specs{a}, CheckStorage: specs{a}.checkStorage,
 		ReadLocal: a.local.read, Offer: a.offerFrame,
-		Agent: parts,
+		Buckets: a.buckets, GiveUpNode: a.actors.GiveUpNode, CheckPodDatabase: a.inPod.checker(), CopyNodes: a.copyNodes,
+		Prover: a.prover, JobWarning: jobWarning, IsPersonal: a.cfg.Personal, Connected: connected,
+		ThumbnailTimeout: config.ExtraOf(&a.cfg).ThumbnailTimeout,
 	})
 	if err != nil {
 		return err

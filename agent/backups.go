@@ -13,6 +13,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/httpapi/control"
 	"github.com/framedb/framedb/internal/lib/clocks"
 	"github.com/framedb/framedb/internal/lib/findings"
 	"github.com/framedb/framedb/internal/lib/shell"
@@ -42,7 +43,7 @@ type backups struct {
 
 var (
 	_ persistent.Backups = (*backups)(nil)
-	_ httpapi.Backups    = (*backups)(nil)
+	_ control.Backups    = (*backups)(nil)
 )
 
 // newBackups opens no connections. It returns the errors of backup.New with the

@@ -7,13 +7,14 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/framedb/framedb/agent/cli/local"
 	"github.com/framedb/framedb/agent/config"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/lib/certs"
 )
 
 func runCerts(dir string, args ...string) error {
-	cmd := CertsCommand()
+	cmd := local.Certs()
 	cmd.SetOut(io.Discard)
 	cmd.SetErr(io.Discard)
 	cmd.SetArgs(append([]string{"--dir", dir}, args...))
@@ -49,7 +50,7 @@ func TestTLSKeyOfAnotherCertificateIsRefused(t *testing.T) {
 	}
 
 	own, other := issuedFiles(dir, "a.example"), issuedFiles(dir, "b.example")
-	err := config.CheckTLSFiles(&Config{TLSCertFile: own.Cert, TLSKeyFile: other.Key, TLSCAFile: own.CA})
+	err := config.CheckTLSFiles(&config.Config{TLSCertFile: own.Cert, TLSKeyFile: other.Key, TLSCAFile: own.CA})
 	if err == nil || wire.AsError(err).Field != certs.KeyField {
 		t.Errorf("got %v, want an error in the field %s", err, certs.KeyField)
 	}

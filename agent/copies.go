@@ -6,12 +6,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/framedb/framedb/actors/persistent/member"
 	"github.com/framedb/framedb/agent/config"
 	"github.com/framedb/framedb/agent/datadir"
 	"github.com/framedb/framedb/agent/health"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/redisacl"
-	"github.com/framedb/framedb/internal/agentparts"
 	"github.com/framedb/framedb/internal/lib/retry"
 	"github.com/framedb/framedb/internal/persistent/copies"
 	"github.com/framedb/framedb/internal/persistent/galera"
@@ -60,8 +60,8 @@ func memberHost(a *agent) galera.Host {
 }
 
 // copyParts returns what the actors need for instances with three copies.
-func (a *agent) copyParts() *agentparts.Copies {
-	return &agentparts.Copies{
+func (a *agent) copyParts() *member.Copies {
+	return &member.Copies{
 		Host: memberHost(a), Buckets: a.buckets, Nodes: a.copyNodes, Joined: a.rejoining.Joined,
 		Passwords: func() []string { return redisacl.Source(a.acceptedPasswords).Including(a.password).Admin },
 	}

@@ -41,7 +41,7 @@ type panicHandler struct {
 }
 
 // runWithPanics is Run with a panicHandler, and with a sweeper that logs often.
-func runWithPanics(ctx context.Context, cfg Config, log *slog.Logger, onReady func(Config)) error {
+func runWithPanics(ctx context.Context, cfg config.Config, log *slog.Logger, onReady func(config.Config)) error {
 	config.ExtraOf(&cfg).Timing = memory.DefaultTiming()
 	config.ExtraOf(&cfg).Timing.Sweep = time.Second
 	return Run(ctx, cfg, slog.New(panicHandler{log.Handler(), filepath.Join(cfg.DataDir, panicFile)}), onReady)

@@ -11,7 +11,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/redisacl"
-	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/httpapi/web"
 	"github.com/framedb/framedb/internal/lib/certs"
 	"github.com/framedb/framedb/internal/lib/findings"
 	"github.com/framedb/framedb/internal/memory/redisdial"
@@ -32,7 +32,7 @@ func openCerts(_ context.Context, a *agent) error {
 
 func openTokens(_ context.Context, a *agent) error {
 	var err error
-	if a.tokens, err = httpapi.OpenAccess(config.AccessOf(&a.cfg), a.log); err != nil {
+	if a.tokens, err = web.OpenTokens(config.AccessOf(&a.cfg), a.log); err != nil {
 		return err
 	}
 	a.runLoop("API tokens", a.tokens.Follow)

@@ -13,8 +13,7 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	client "github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/agentparts"
+	"github.com/framedb/framedb/httpapi/ingestapi"
 	"github.com/framedb/framedb/internal/cameras/groups"
 	"github.com/framedb/framedb/internal/cameras/recorder"
 	"github.com/framedb/framedb/internal/lib/findings"
@@ -37,7 +36,7 @@ type ingestAdapter struct {
 	memoryLimit, localLimit int64 // see wire.IngestStatus
 }
 
-var _ httpapi.Ingest = ingestAdapter{}
+var _ ingestapi.Ingest = ingestAdapter{}
 
 // openIngest starts ingestion once the log is replayed; until then the store shows
 // outdated mappings. Ingestion stops after the API, which delivers most frames, and before
@@ -61,7 +60,7 @@ func openIngest(_ context.Context, a *agent) error {
 		MemoryBytes: a.cfg.IngestMemoryBytes, SpoolBytes: a.cfg.IngestSpoolBytes, SpoolAge: a.cfg.IngestSpoolAge,
 		SpoolDiskLimit: spoolLimit(a), SyncEvery: a.cfg.IngestSyncEvery, SpillAfter: a.cfg.IngestSpillAfter,
 		FlushFor: ingestFlush, Logger: a.log, Registerer: a.metrics,
-		Parts: agentparts.Ingest{PostFindings: a.ingest.queues.Post},
+		PostFindings: a.ingest.queues.Post,
 	})
 	if err != nil {
 		return err
@@ -86,14 +85,14 @@ func openIngest(_ context.Context, a *agent) error {
 	return nil
 }
 
-// Known implements httpapi.Ingest.
+// Known implements ingestapi.Ingest.
 func (a ingestAdapter) Known(source wire.SourceID) error {
 	_, err := a.intake.Route(source)
 	return err
 }
 
-// Hold implements httpapi.Ingest.
-func (a ingestAdapter) Hold(n int64) (httpapi.Hold, error) {
+// Hold implements ingestapi.Ingest.
+func (a ingestAdapter) Hold(n int64) (ingestapi.Hold, error) {
 	g, err := a.Admit(n)
 	if err != nil {
 		return nil, err
@@ -109,12 +108,12 @@ type reservation struct {
 
 func (h *reservation) Grow(b []byte, n int) ([]byte, error) { return h.service.Grow(h.Grant, b, n) }
 
-// Take implements httpapi.Ingest.
-func (a ingestAdapter) Take(ctx context.Context, source wire.SourceID, frames []client.Frame, level client.Level, held httpapi.Hold) ([]client.Result, error) {
+// Take implements ingestapi.Ingest.
+func (a ingestAdapter) Take(ctx context.Context, source wire.SourceID, frames []client.Frame, level client.Level, held ingestapi.Hold) ([]client.Result, error) {
 	return a.Ingest(ctx, source, frames, ingest.Options{Level: level, Grant: held.(*reservation).Grant})
 }
 
-// IngestStatus implements httpapi.Ingest.
+// IngestStatus implements ingestapi.Ingest.
 func (a ingestAdapter) IngestStatus() wire.IngestStatus {
 	st := a.Service.Status()
 	out := wire.IngestStatus{Node: a.node, MemoryBytes: st.MemoryBytes, SpoolFrames: st.SpoolFrames, SpoolBytes: st.SpoolBytes, Lanes: []wire.IngestLane{}, Inputs: a.intake.Inputs()}

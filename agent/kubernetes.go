@@ -10,7 +10,7 @@ import (
 	"github.com/framedb/framedb/agent/datadir"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/kubernetes"
-	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/httpapi/control"
 	"github.com/framedb/framedb/internal/routing/placement"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -26,7 +26,7 @@ const (
 )
 
 // clusterLayout returns the Kubernetes driver's settings for clusters.
-func clusterLayout(c *Config) kubernetes.Layout {
+func clusterLayout(c *config.Config) kubernetes.Layout {
 	return kubernetes.Layout{
 		Namespace: c.Namespace, ClusterDomain: c.ClusterDomain, SocketDir: c.SocketDir,
 		RedisImage: c.RedisImage, ExporterImage: c.ExporterImage,
@@ -36,7 +36,7 @@ func clusterLayout(c *Config) kubernetes.Layout {
 }
 
 // tidbLayout returns the Kubernetes driver's settings for persistent instances.
-func tidbLayout(c *Config) kubernetes.TiDBLayout {
+func tidbLayout(c *config.Config) kubernetes.TiDBLayout {
 	return kubernetes.TiDBLayout{
 		Namespace: c.StorageNamespace, ClusterDomain: c.ClusterDomain, Version: c.TiDBVersion, StorageClass: c.StorageClass,
 		PullSecrets: c.ImagePullSecrets, Registry: c.TiDBRegistry,
@@ -169,43 +169,43 @@ func setLabel(ctx context.Context, a *agent, tag wire.NodeTag) error {
 }
 
 // nodes returns the API's access to Kubernetes nodes, or nil with another driver.
-func (a *agent) nodes() httpapi.Nodes {
+func (a *agent) nodes() control.Nodes {
 	if a.kube == nil {
 		return nil
 	}
 	return kubeNodes{a.kube}
 }
 
-// kubeNodes adapts the Kubernetes driver to httpapi.Nodes.
+// kubeNodes adapts the Kubernetes driver to control.Nodes.
 type kubeNodes struct{ driver *kubernetes.Driver }
 
-var _ httpapi.Nodes = kubeNodes{}
+var _ control.Nodes = kubeNodes{}
 
-func (k kubeNodes) Nodes(ctx context.Context) ([]httpapi.KubeNode, error) {
+func (k kubeNodes) Nodes(ctx context.Context) ([]control.KubeNode, error) {
 	nodes, err := k.driver.Nodes(ctx)
-	var all []httpapi.KubeNode
+	var all []control.KubeNode
 	for _, n := range nodes {
 		all = append(all, kubeNode(n))
 	}
 	return all, err
 }
 
-func (k kubeNodes) LabelNode(ctx context.Context, name wire.NodeName, tag wire.NodeTag) (httpapi.KubeNode, error) {
+func (k kubeNodes) LabelNode(ctx context.Context, name wire.NodeName, tag wire.NodeTag) (control.KubeNode, error) {
 	n, err := k.driver.LabelNode(ctx, name, tag)
 	return kubeNode(n), err
 }
 
-func (k kubeNodes) PodsOn(ctx context.Context, name wire.NodeName) ([]httpapi.KubePod, error) {
+func (k kubeNodes) PodsOn(ctx context.Context, name wire.NodeName) ([]control.KubePod, error) {
 	pods, err := k.driver.PodsOn(ctx, name)
-	var all []httpapi.KubePod
+	var all []control.KubePod
 	for _, p := range pods {
-		all = append(all, httpapi.KubePod(p))
+		all = append(all, control.KubePod(p))
 	}
 	return all, err
 }
 
-func kubeNode(n kubernetes.Node) httpapi.KubeNode {
-	return httpapi.KubeNode{Name: n.Name, Tag: n.Tag(), Labels: n.Labels, Info: n.Info, Address: n.Address, Hostname: n.Hostname}
+func kubeNode(n kubernetes.Node) control.KubeNode {
+	return control.KubeNode{Name: n.Name, Tag: n.Tag(), Labels: n.Labels, Info: n.Info, Address: n.Address, Hostname: n.Hostname}
 }
 
 // podFleet implements kubernetes.Fleet. The drivers are built before the store, and call it only after that has opened.

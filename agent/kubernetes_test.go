@@ -13,6 +13,7 @@ import (
 
 	"github.com/goccy/go-yaml"
 
+	"github.com/framedb/framedb/agent/cli/local"
 	"github.com/framedb/framedb/agent/config"
 	"github.com/framedb/framedb/agent/datadir"
 	"github.com/framedb/framedb/client/wire"
@@ -42,8 +43,8 @@ func TestManifestsConfigureAgent(t *testing.T) {
 					env[i] = name + "=" + secret
 				}
 			}
-			flags := Command().Flags()
-			cfg, err := Load(flags, env)
+			flags := local.Agent(Run, version).Flags()
+			cfg, err := config.Load(flags, env)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -118,7 +119,7 @@ func TestSharedSecretSurvivesAPIServerOutage(t *testing.T) {
 	agenttest.Must(t, err)
 	defer dir.Close(false)
 
-	a := &agent{cfg: Config{SecretFile: dir.Join(datadir.SecretFile)}, dir: dir, log: slog.New(slog.DiscardHandler)}
+	a := &agent{cfg: config.Config{SecretFile: dir.Join(datadir.SecretFile)}, dir: dir, log: slog.New(slog.DiscardHandler)}
 	unavailable := func(context.Context, string) (string, error) { return "", wire.ErrUnavailable }
 	deleted := func(_ context.Context, proposed string) (string, error) { return proposed, nil }
 	holds := func(text string) func(context.Context, string) (string, error) {
@@ -152,7 +153,7 @@ func TestSharedPasswordSurvivesAPIServerOutage(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer d.Close(false)
-		a := &agent{cfg: Config{Driver: config.KubernetesDriver, DataDir: dir, PasswordFile: filepath.Join(dir, datadir.PasswordFile)}, dir: d, log: slog.New(slog.DiscardHandler)}
+		a := &agent{cfg: config.Config{Driver: config.KubernetesDriver, DataDir: dir, PasswordFile: filepath.Join(dir, datadir.PasswordFile)}, dir: d, log: slog.New(slog.DiscardHandler)}
 		if !a.sharesPassword() {
 			t.Fatal("it is not shared")
 		}

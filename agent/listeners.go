@@ -59,7 +59,7 @@ func listenForAPI(a *agent) ([]net.Listener, error) {
 
 // listenUnix listens on a unix socket. It creates the socket's directory, which Redis may
 // share.
-func listenUnix(c *Config) (net.Listener, error) {
+func listenUnix(c *config.Config) (net.Listener, error) {
 	if err := os.MkdirAll(filepath.Dir(c.Socket), 0o755); err != nil {
 		return nil, wire.Errorf(wire.CodeInvalidArgument, "%v", err)
 	}
@@ -84,7 +84,7 @@ func closer(l net.Listener) func(context.Context) error {
 
 // announced returns the address to advertise for a listener on bind, with port 0 in place
 // of the listener's port. A standalone agent binds to loopback and advertises that.
-func announced(c *Config, bind string) string {
+func announced(c *config.Config, bind string) string {
 	host, _, err := net.SplitHostPort(bind)
 	if ip := net.ParseIP(host); err != nil || ip == nil || !ip.IsLoopback() {
 		host = c.Advertise

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/framedb/framedb/agent/config"
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -32,7 +33,7 @@ func TestWaitForUnreachableNodeIsBounded(t *testing.T) {
 }
 
 func TestLocalReaderDoesNotAskItself(t *testing.T) {
-	r := localReader{agent: &agent{cfg: Config{Listen: "127.0.0.1:5000"}}}
+	r := localReader{agent: &agent{cfg: config.Config{Listen: "127.0.0.1:5000"}}}
 	_, err := r.fetch(t.Context(), &wire.Node{Name: "other", Address: "127.0.0.1:5000"}, "id", "cam?0?0__1__8x8")
 	if !errors.Is(err, wire.ErrUnavailable) || !strings.Contains(err.Error(), "listen") {
 		t.Errorf("got %v", err)

@@ -19,6 +19,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/framedb/framedb/agent/cli/local"
+	"github.com/framedb/framedb/agent/config"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -63,11 +65,11 @@ func BenchmarkMillionLookups(b *testing.B) {
 // startInProcess starts a dev agent within this process.
 func startInProcess(b *testing.B, dir string) *agent {
 	b.Helper()
-	flags := Command().Flags()
+	flags := local.Agent(Run, version).Flags()
 	if err := flags.Parse([]string{"--dev", "--data-dir", dir, "--listen", "127.0.0.1:0"}); err != nil {
 		b.Fatal(err)
 	}
-	cfg, err := Load(flags, []string{"FRAMEDB_REDIS_PORT=0"})
+	cfg, err := config.Load(flags, []string{"FRAMEDB_REDIS_PORT=0"})
 	if err != nil {
 		b.Fatal(err)
 	}

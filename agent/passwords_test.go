@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/framedb/framedb/agent/cli/local"
 	"github.com/framedb/framedb/agent/config"
 	"github.com/framedb/framedb/internal/test/testkit/agenttest"
 )
@@ -18,7 +19,7 @@ func TestInvalidPasswordFilesAreRefused(t *testing.T) {
 		"former_password_file":         {"FRAMEDB_FORMER_PASSWORD_FILE=" + agenttest.File(t, "two words")},
 		"of the Secret":                {"FRAMEDB_FORMER_PASSWORD_FILE=/nonexistent", "FRAMEDB_DRIVER=kubernetes"},
 	} {
-		_, err := Load(Command().Flags(), append(env, "FRAMEDB_DATA_DIR=/nonexistent"))
+		_, err := config.Load(local.Agent(Run, version).Flags(), append(env, "FRAMEDB_DATA_DIR=/nonexistent"))
 		if missing := agenttest.ContainsAll(fmt.Sprint(err), want); missing != nil {
 			t.Error(missing)
 		}
@@ -26,7 +27,7 @@ func TestInvalidPasswordFilesAreRefused(t *testing.T) {
 }
 
 func TestPasswordFilesMayHaveAByteOrderMark(t *testing.T) {
-	c := Config{
+	c := config.Config{
 		PasswordFile: agenttest.File(t, "\ufeffnew\r\n"), FormerPasswordFile: agenttest.File(t, "\ufeffold\r\n"),
 		AppPasswordFile: agenttest.File(t, "\ufeffframedb-app first\r\n"),
 	}
@@ -37,7 +38,7 @@ func TestPasswordFilesMayHaveAByteOrderMark(t *testing.T) {
 
 func TestAgentReportsEffectivePasswordFile(t *testing.T) {
 	configured, exported := agenttest.File(t, "one"), agenttest.File(t, "two")
-	cfg, err := Load(Command().Flags(), []string{"FRAMEDB_CONFIG=" + agenttest.File(t, "password_file: "+configured), "FRAMEDB_PASSWORD_FILE=" + exported})
+	cfg, err := config.Load(local.Agent(Run, version).Flags(), []string{"FRAMEDB_CONFIG=" + agenttest.File(t, "password_file: "+configured), "FRAMEDB_PASSWORD_FILE=" + exported})
 	if missing := agenttest.ContainsAll(fmt.Sprint(config.ExtraOf(&cfg).Notes), "uses "+exported, "ignores "+configured); err != nil || missing != nil {
 		t.Error(err, missing)
 	}

@@ -64,7 +64,7 @@ func (p *podDatabases) storageDriver() deploy.StorageDriver {
 	return p.driver
 }
 
-// checker returns agentparts.API.CheckPodDatabase.
+// checker returns httpapi.Config.CheckPodDatabase.
 func (p *podDatabases) checker() func(wire.NodeName, int) error {
 	if p == nil {
 		return nil

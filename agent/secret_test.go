@@ -7,6 +7,7 @@ import (
 	"os"
 	"testing"
 
+	"github.com/framedb/framedb/agent/config"
 	"github.com/framedb/framedb/agent/datadir"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/test/testkit/agenttest"
@@ -18,7 +19,7 @@ func newAgentWithoutSecret(t *testing.T) *agent {
 	agenttest.Must(t, err)
 	t.Cleanup(func() { dir.Close(false) })
 
-	return &agent{cfg: Config{DataDir: path, SecretFile: dir.Join(datadir.SecretFile)}, dir: dir, log: slog.New(slog.DiscardHandler)}
+	return &agent{cfg: config.Config{DataDir: path, SecretFile: dir.Join(datadir.SecretFile)}, dir: dir, log: slog.New(slog.DiscardHandler)}
 }
 
 func TestSecretIsGeneratedOnlyWhereNoOtherCanExist(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"github.com/framedb/framedb/deploy/process"
 )
 
-// specs implements httpapi.Specs.
+// specs implements control.Specs.
 type specs struct{ agent *agent }
 
 func (s specs) Check(spec *wire.ClusterSpec) error {

@@ -161,7 +161,7 @@ func sweepDeletedNodes(_ context.Context, a *agent) error {
 			return node.Exists, err
 		},
 		GiveUp: func(ctx context.Context, name wire.NodeName) error {
-			return a.actors.GiveUpNodeAfter(ctx, name, func(names ...wire.ClusterName) error { return a.mover.Clear(ctx, names...) })
+			return a.actors.GiveUpNode(ctx, name, func(names ...wire.ClusterName) error { return a.mover.Clear(ctx, names...) })
 		},
 	}
 

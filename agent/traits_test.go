@@ -23,7 +23,7 @@ func TestRegistrationFollowsTheNode(t *testing.T) {
 	t.Parallel()
 	a := newLeader(t)
 	a.driver, a.lifecycle.log = podDriver{}, a.log
-	a.cfg = Config{Driver: config.KubernetesDriver, Listen: "127.0.0.1:5000", EphemeralLabels: []string{"spot"}}
+	a.cfg = config.Config{Driver: config.KubernetesDriver, Listen: "127.0.0.1:5000", EphemeralLabels: []string{"spot"}}
 
 	propose := func(cmd state.Command) {
 		t.Helper()

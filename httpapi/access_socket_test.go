@@ -7,8 +7,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/agentparts"
+	"github.com/framedb/framedb/httpapi/web"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/internal/test/testkit/proctest"
 )
@@ -46,7 +45,12 @@ func acceptFrom(t *testing.T, dial dialFunc) *net.UnixConn {
 // sharedMemoryRole returns what the caller without a token may do on the socket of shared memory.
 func sharedMemoryRole(t *testing.T, anonymousRole string, from *net.UnixConn) string {
 	t.Helper()
-	tokens, err := httpapi.OpenAccess(agentparts.Access{AnonymousRole: anonymousRole}, nil)
+	role, err := web.ParseAnonymousRole(anonymousRole)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	tokens, err := web.OpenTokens(web.Policy{Anonymous: role}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,6 +83,6 @@ func TestSharedMemoryGivesAnotherUserTheAnonymousRole(t *testing.T) {
 
 // A login without a token is an admin's.
 func TestAnonymousReaderGetsNoLogin(t *testing.T) {
-	a := withAccess(t, agentparts.Access{AnonymousRole: "reader"})
+	a := withAccess(t, web.Policy{Anonymous: web.Reader})
 	sameJSON(t, a.post("/v1/login", "").want(t, 200).body, "{}")
 }

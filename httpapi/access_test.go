@@ -15,7 +15,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/agentparts"
+	"github.com/framedb/framedb/httpapi/web"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/internal/test/testkit/proctest"
 	"github.com/framedb/framedb/raftstore/state"
@@ -23,11 +23,11 @@ import (
 
 type dialFunc = func(ctx context.Context, network, addr string) (net.Conn, error)
 
-func withAccess(t testing.TB, access agentparts.Access) *api {
+func withAccess(t testing.TB, access web.Policy) *api {
 	t.Helper()
 	return newAPI(t, func(cfg *httpapiConfig) {
 		var err error
-		if cfg.Tokens, err = httpapi.OpenAccess(access, cfg.Logger); err != nil {
+		if cfg.Tokens, err = web.OpenTokens(access, cfg.Logger); err != nil {
 			t.Fatal(err)
 		}
 	})
@@ -39,7 +39,7 @@ type accessLab struct {
 	tcp, socket string
 }
 
-func newAccessLab(t *testing.T, access agentparts.Access) accessLab {
+func newAccessLab(t *testing.T, access web.Policy) accessLab {
 	lab := accessLab{api: withAccess(t, access), socket: filepath.Join(proctest.TempDir(t), "agent.sock")}
 	for role, value := range map[string]string{"reader": readerToken, "writer": writerToken, "admin": adminToken} {
 		lab.store.must(t, state.CreateToken{TokenWithValue: wire.TokenWithValue{Token: wire.Token{Name: wire.TokenName(role), Role: role}, Value: value}})
@@ -140,13 +140,13 @@ func basic(token string) []string {
 
 func TestEachRouteChecksEachCaller(t *testing.T) {
 	for name, c := range map[string]struct {
-		access        agentparts.Access
+		access        web.Policy
 		own, stranger string // the roles without a token: of the agent's user on loopback, and of anyone else
 	}{
-		"by default":       {agentparts.Access{}, "anyone", "anyone"},
-		"dev":              {agentparts.Access{AdmitsOwnUser: true}, "admin", "anyone"},
-		"anonymous reader": {agentparts.Access{AnonymousRole: "reader"}, "reader", "reader"},
-		"anonymous admin":  {agentparts.Access{AnonymousRole: "admin"}, "admin", "admin"},
+		"by default":       {web.Policy{}, "anyone", "anyone"},
+		"dev":              {web.Policy{AdmitsOwnUser: true}, "admin", "anyone"},
+		"anonymous reader": {web.Policy{Anonymous: web.Reader}, "reader", "reader"},
+		"anonymous admin":  {web.Policy{Anonymous: web.Admin}, "admin", "admin"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -178,7 +178,7 @@ func TestEachRouteChecksEachCaller(t *testing.T) {
 // Each of these requests waits its turn to ask the leader, so one agent stands for all.
 func TestEachRouteRefusesAWrongToken(t *testing.T) {
 	t.Parallel()
-	lab := newAccessLab(t, agentparts.Access{AdmitsOwnUser: true, AnonymousRole: "admin"})
+	lab := newAccessLab(t, web.Policy{AdmitsOwnUser: true, Anonymous: web.Admin})
 	lab.checkRoutes(t, new(net.Dialer).DialContext, accessCase{"a wrong token", true, basic(noToken), "anyone"})
 }
 

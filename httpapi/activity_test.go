@@ -168,7 +168,7 @@ func TestPictureRejectsUnsupportedFormats(t *testing.T) {
 // Only the scan of the cluster's keys finds a size that no writer has announced.
 func TestPictureIsNotCalledGoneIfItsSizeCannotBeLookedUp(t *testing.T) {
 	t.Parallel()
-	a, c := withRedis(t, 1, func(cfg *httpapiConfig) { cfg.Agent.ActivityTimeout = time.Nanosecond })
+	a, c := withRedis(t, 1, func(cfg *httpapiConfig) { cfg.ActivityTimeout = time.Nanosecond })
 	to := frames.New(frames.Config{Password: a.cfg.Password, Sentinels: a.cfg.Sentinels}, "real", c.Members("real"))
 	defer to.Close()
 

@@ -25,7 +25,7 @@ func proverOf(t *testing.T, text string) *peerauth.Prover {
 }
 
 func withSecret(t *testing.T, text string) func(*httpapiConfig) {
-	return func(cfg *httpapiConfig) { cfg.Agent.Prover = proverOf(t, text) }
+	return func(cfg *httpapiConfig) { cfg.Prover = proverOf(t, text) }
 }
 
 // sendAsAgent returns the status of a request with a proof, or without one if prover is nil.

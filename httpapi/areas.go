@@ -58,7 +58,7 @@ func newSharedDeps(cfg *Config) (s sharedDeps, err error) {
 	s = sharedDeps{
 		clusters: clusterpool.New(frames.Config{Password: cfg.Password, Sentinels: cfg.Sentinels, Logger: cfg.Logger}, cfg.dropMetrics),
 		peerClient: &http.Client{
-			Transport:     &peerauth.Transport{Prover: cfg.Agent.Prover, Next: &http.Transport{IdleConnTimeout: idleTimeout, DialContext: cfg.dialOther}},
+			Transport:     &peerauth.Transport{Prover: cfg.Prover, Next: &http.Transport{IdleConnTimeout: idleTimeout, DialContext: cfg.dialOther}},
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // agents never redirect
 		},
 		frameMemory: web.NewBudget(maxFrameBytes), objectMemory: web.NewGradedBudget(web.MaxTransferMemory),
@@ -73,48 +73,26 @@ func newSharedDeps(cfg *Config) (s sharedDeps, err error) {
 	s.control = control.New(control.Config{
 		Planner: s.planner, Unstored: cfg.Unstored, DiscardUnstored: cfg.DiscardUnstored,
 		Node: cfg.Node, Store: cfg.Store, Sync: cfg.Sync, Specs: cfg.Specs, CheckStorage: cfg.CheckStorage, Sentinels: cfg.Sentinels, Backups: cfg.Backups,
-		Nodes: adaptNodes(cfg.Nodes), Consumers: cfg.Consumers, Groups: cfg.Groups, Tokens: cfg.Tokens.inner(), Members: cfg.Members,
-		Clusters: s.clusters, Others: s.peerClient, Stopping: s.stopping, Buckets: cfg.Agent.Buckets, Driver: cfg.Driver,
-		CheckPodDatabase: cfg.Agent.CheckPodDatabase, CopyNodes: cfg.Agent.CopyNodes, IsPersonal: cfg.Agent.IsPersonal,
+		Nodes: cfg.Nodes, Consumers: cfg.Consumers, Groups: cfg.Groups, Tokens: cfg.Tokens, Members: cfg.Members,
+		Clusters: s.clusters, Others: s.peerClient, Stopping: s.stopping, Buckets: cfg.Buckets, Driver: cfg.Driver,
+		CheckPodDatabase: cfg.CheckPodDatabase, CopyNodes: cfg.CopyNodes, IsPersonal: cfg.IsPersonal,
 	})
 	s.web, err = web.New(web.Config{
-		Node: cfg.Node, Tokens: cfg.Tokens.inner(), PageHosts: cfg.PageHosts, AuditFile: cfg.AuditFile, Members: cfg.Members,
+		Node: cfg.Node, Tokens: cfg.Tokens, PageHosts: cfg.PageHosts, AuditFile: cfg.AuditFile, Members: cfg.Members,
 		Ready: cfg.Ready, Logger: cfg.Logger, Registerer: cfg.Registerer,
 		Deployment: func() string { return cfg.Store.Deployment() }, Freshen: s.control.Freshen, Traffic: s.traffic,
-		Advice:  personal.Advice(cfg.Agent.IsPersonal),
+		Advice:  personal.Advice(cfg.IsPersonal),
 		Answers: s.answers, MaxStreams: min(maxStreams, int64(cfg.connections())/2), Stopping: s.stopping,
 	})
 	if err != nil {
 		return s, err
 	}
 
-	cfg.Tokens.inner().UseStore(web.TokenStore{
+	cfg.Tokens.UseStore(web.TokenStore{
 		View: func() *state.View { return cfg.Store.View() }, Ready: s.web.CheckReady,
 		Leader: catchup.New(func(ctx context.Context) error { return cfg.Store.CatchUp(ctx) }),
 	})
 	return s, nil
-}
-
-// giveUpNode prepares the removal of a lost node, if the configuration has a function for that.
-func (cfg *Config) giveUpNode(ctx context.Context, name wire.NodeName, clearing placement.Clearing) error {
-	if cfg.Agent.GiveUpNode != nil {
-		return cfg.Agent.GiveUpNode(ctx, name, clearing)
-	}
-	if cfg.GiveUpNode == nil {
-		return nil
-	}
-
-	// A program's function cannot ask for the clearing, so that comes first.
-	var onNode []wire.ClusterName
-	for _, c := range cfg.Store.View().Clusters() {
-		if c.Node == name {
-			onNode = append(onNode, c.Name)
-		}
-	}
-	if err := clearing(onNode...); err != nil {
-		return err
-	}
-	return cfg.GiveUpNode(ctx, name)
 }
 
 // authority returns the CA certificates of Redis and Sentinel, or nil.
@@ -148,44 +126,44 @@ type areas struct {
 }
 
 func newAreas(cfg *Config, s *sharedDeps) areas {
-	samples := activity.NewCache(s.clusters, s.listings, cmp.Or(cfg.Agent.ActivityTimeout, activity.Timeout))
+	samples := activity.NewCache(s.clusters, s.listings, cmp.Or(cfg.ActivityTimeout, activity.Timeout))
 	usage := func(ctx context.Context, id wire.FrameDBID) (int64, error) { return cfg.Objects.Usage(ctx, id) }
 	guard := objectguard.New(objectguard.Config{
 		View: func() *state.View { return cfg.Store.View() }, Memory: samples.Memory, Usage: usage,
 	})
 	buckets := s3.New(s3.Config{
-		Store: cfg.Store, Objects: cfg.Objects, Tokens: cfg.Tokens.inner(), Logger: cfg.Logger, Web: s.web, Control: s.control, Memory: s.objectMemory,
+		Store: cfg.Store, Objects: cfg.Objects, Tokens: cfg.Tokens, Logger: cfg.Logger, Web: s.web, Control: s.control, Memory: s.objectMemory,
 		URL: cfg.S3URL, Domains: cfg.S3Domains, Origins: cfg.S3Origins, Guard: guard, Traffic: s.traffic, Stopping: s.stopping,
-		Buckets: cfg.Agent.Buckets,
+		Buckets: cfg.Buckets,
 	})
 	jobs := jobapi.New(jobapi.Config{
-		Node: cfg.Node, View: func() *state.View { return cfg.Store.View() }, Alive: s.control.Alive, Buckets: cfg.Agent.Buckets, Logger: cfg.Logger,
+		Node: cfg.Node, View: func() *state.View { return cfg.Store.View() }, Alive: s.control.Alive, Buckets: cfg.Buckets, Logger: cfg.Logger,
 		Store: func(id wire.FrameDBID) *objects.Store { return cfg.Objects.Store(id) }, Web: s.web, Guard: guard, Stopping: s.stopping,
-		Warning: cfg.Agent.JobWarning, Forward: s.control.ForwardGet, IsPersonal: cfg.Agent.IsPersonal,
+		Warning: cfg.JobWarning, Forward: s.control.ForwardGet, IsPersonal: cfg.IsPersonal,
 	})
 	ingest := ingestapi.New(ingestapi.Config{
-		Node: cfg.Node, Store: cfg.Store, Ingest: adaptIngest(cfg.Ingest), Logger: cfg.Logger, Web: s.web, Control: s.control,
+		Node: cfg.Node, Store: cfg.Store, Ingest: cfg.Ingest, Logger: cfg.Logger, Web: s.web, Control: s.control,
 		Planner: s.planner, Connections: cfg.connections(), Stopping: s.stopping,
 	})
 	scaler := thumbnail.NewScaler()
 	jpegs := &rawjpeg.Pool{FFmpeg: cfg.FFmpeg}
 	return areas{
 		compat: compat.New(compat.Config{
-			Driver: cfg.Driver, Namespace: cfg.Namespace, Store: cfg.Store, Nodes: adaptNodes(cfg.Nodes), Control: s.control, Clusters: s.clusters,
+			Driver: cfg.Driver, Namespace: cfg.Namespace, Store: cfg.Store, Nodes: cfg.Nodes, Control: s.control, Clusters: s.clusters,
 			Planner: s.planner,
 		}),
 		resources: configapi.New(configapi.Config{
 			Driver: cfg.Driver,
 			Node:   cfg.Node, Ingest: ingest.Status,
-			Password: cfg.Password, Store: cfg.Store, Raft: cfg.Raft, GiveUpNode: cfg.giveUpNode, Web: s.web, Control: s.control, Stopping: s.stopping,
-			Planner: s.planner, Usage: usage, Tokens: cfg.Tokens.inner(),
+			Password: cfg.Password, Store: cfg.Store, Raft: cfg.Raft, GiveUpNode: cfg.GiveUpNode, Web: s.web, Control: s.control, Stopping: s.stopping,
+			Planner: s.planner, Usage: usage, Tokens: cfg.Tokens,
 		}),
 		status: status.New(status.Config{
 			Node: cfg.Node, Version: cfg.Version, Driver: cfg.Driver, Socket: cfg.Socket, SocketDir: cfg.SocketDir, StartedAt: cfg.StartedAt,
-			Password: cfg.Password, OtherPasswords: cfg.OtherPasswords, Authority: cfg.authority(), Store: cfg.Store, Sync: cfg.Sync, Tokens: cfg.Tokens.inner(),
+			Password: cfg.Password, OtherPasswords: cfg.OtherPasswords, Authority: cfg.authority(), Store: cfg.Store, Sync: cfg.Sync, Tokens: cfg.Tokens,
 			Members: cfg.Members, Findings: cfg.Findings, Senders: ingest.Findings, Ingest: ingest.Status, Ready: cfg.Ready, Gatherer: cfg.Gatherer, S3URL: cfg.S3URL,
 			Kubernetes: cfg.Nodes != nil, Objects: cfg.Objects, Control: s.control, Activity: samples, Uploads: buckets.Findings, Others: s.peerClient, Stopping: s.stopping,
-			Stores: cfg.Agent.Buckets.StoreNames(), Jobs: jobs.Findings, Traffic: s.traffic, IsPersonal: cfg.Agent.IsPersonal,
+			Stores: cfg.Buckets.StoreNames(), Jobs: jobs.Findings, Traffic: s.traffic, IsPersonal: cfg.IsPersonal,
 		}),
 		frames: frameapi.New(frameapi.Config{
 			Store: cfg.Store, Counters: cfg.Counters, Control: s.control, Clusters: s.clusters, Activity: samples, JPEGs: jpegs, Scaler: scaler,
@@ -196,7 +174,7 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 			JPEGs: jpegs,
 		}),
 		ingest: ingest, buckets: buckets,
-		bodies: bodyapi.New(bodyapi.Config{View: func() *state.View { return cfg.Store.View() }, Buckets: cfg.Agent.Buckets}),
+		bodies: bodyapi.New(bodyapi.Config{View: func() *state.View { return cfg.Store.View() }, Buckets: cfg.Buckets}),
 		jobs:   jobs,
 		recorded: recordingapi.New(recordingapi.Config{
 			Node: cfg.Node, FFmpeg: cfg.FFmpeg, Store: cfg.Store, Objects: cfg.Objects, Logger: cfg.Logger, Stopping: s.stopping,
@@ -204,8 +182,8 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 		}),
 		objects: objectapi.New(objectapi.Config{
 			Objects: cfg.Objects, Backups: cfg.Backups, Logger: cfg.Logger, Web: s.web, Memory: s.objectMemory, Guard: guard, Stopping: s.stopping,
-			Buckets: cfg.Agent.Buckets, Node: cfg.Node, Control: s.control, FFmpeg: cfg.FFmpeg, Scaler: scaler, View: cfg.Store.View,
-			PosterTimeout: cmp.Or(cfg.Agent.ThumbnailTimeout, objectapi.PosterTimeout),
+			Buckets: cfg.Buckets, Node: cfg.Node, Control: s.control, FFmpeg: cfg.FFmpeg, Scaler: scaler, View: cfg.Store.View,
+			PosterTimeout: cmp.Or(cfg.ThumbnailTimeout, objectapi.PosterTimeout),
 		}),
 	}
 }

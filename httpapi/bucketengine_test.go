@@ -21,7 +21,7 @@ func onKubernetes(t *testing.T, change ...func(*httpapi.Config)) *api {
 		cfg.Driver = "kubernetes"
 		cfg.Members = func() []wire.Member { return []wire.Member{{Name: "n1", Alive: true}, {Name: longNode, Alive: true}} }
 		cfg.CheckStorage = func(old, spec *wire.StorageSpec) error { return kubernetes.CheckStorageSpec("kubernetes", old, spec) }
-		cfg.Agent.CheckPodDatabase = func(node wire.NodeName, existing int) error {
+		cfg.CheckPodDatabase = func(node wire.NodeName, existing int) error {
 			if existing >= 2 {
 				return wire.Errorf(wire.CodeConflict, "%s is full", node)
 			}

@@ -47,9 +47,6 @@ var WithConn = web.WithConn
 // AsUser is the context of a request that a user's program sent by unix socket.
 func AsUser(ctx context.Context, uid int) context.Context { return web.WithUID(ctx, uint32(uid)) }
 
-// Reload reads the file, as Follow does each few seconds.
-func (t *Tokens) Reload() { t.file.Reload() }
-
 // WriteFrame answers with a frame.
 func WriteFrame(c *gin.Context, frame []byte) { web.WriteBody(c, 0, web.ContentRaw, frame) }
 

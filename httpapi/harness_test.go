@@ -171,7 +171,7 @@ func (a *actors) Failover(ctx context.Context, _ wire.ClusterName, to wire.Frame
 
 func (a *actors) Degraded() []string { return a.degraded }
 
-// raft is a fake httpapi.Raft.
+// raft is a fake configapi.Raft.
 type raft struct {
 	mu       sync.Mutex
 	leader   wire.NodeName

@@ -19,10 +19,19 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/configapi"
+	"github.com/framedb/framedb/httpapi/control"
+	"github.com/framedb/framedb/httpapi/frameapi"
+	"github.com/framedb/framedb/httpapi/ingestapi"
+	"github.com/framedb/framedb/httpapi/objectapi"
 	"github.com/framedb/framedb/httpapi/web"
-	"github.com/framedb/framedb/internal/agentparts"
+	"github.com/framedb/framedb/internal/cameras/api/groupapi"
 	"github.com/framedb/framedb/internal/lib/deadpeer"
+	"github.com/framedb/framedb/internal/lib/peerauth"
 	"github.com/framedb/framedb/internal/memory/sentinel"
+	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/copies"
+	"github.com/framedb/framedb/internal/routing/placement"
 )
 
 // Connection limits. Bodies, large responses and event stream chunks have their own, much
@@ -47,20 +56,20 @@ type Config struct {
 	// nil for a new instance. A nil function accepts every valid spec.
 	CheckStorage func(old, spec *wire.StorageSpec) error
 
-	Store     Store
-	Raft      Raft
-	Sync      Synchronizer
-	Specs     Specs // nil accepts every valid spec
+	Store     control.Store
+	Raft      configapi.Raft
+	Sync      control.Synchronizer
+	Specs     control.Specs // nil accepts every valid spec
 	Sentinels *sentinel.Client
-	Objects   Objects
-	Backups   Backups // nil where there are no backup targets
-	Ingest    Ingest  // nil disables ingestion
-	Consumers Consumers
-	Groups    Groups   // nil disables changes of groups
-	Counters  Counters // nil for none
-	Nodes     Nodes    // nil outside Kubernetes
-	Password  string   // the Redis password, for /v1/credentials and the frames routes
-	Tokens    *Tokens  // nil makes each caller without a token an admin
+	Objects   objectapi.Objects
+	Backups   control.Backups  // nil where there are no backup targets
+	Ingest    ingestapi.Ingest // nil disables ingestion
+	Consumers groupapi.Consumers
+	Groups    groupapi.Groups   // nil disables changes of groups
+	Counters  frameapi.Counters // nil for none
+	Nodes     control.Nodes     // nil outside Kubernetes
+	Password  string            // the Redis password, for /v1/credentials and the frames routes
+	Tokens    *web.Tokens       // nil makes each caller without a token an admin
 	// FFmpeg names the program that serves recordings and thumbnails of videos; empty for the one in PATH.
 	FFmpeg string
 	// S3URL is where the listener of ServeS3 is reached; empty for none.
@@ -83,9 +92,9 @@ type Config struct {
 	// gives up those of one recording. They may be nil.
 	Unstored        func() []wire.WaitingSegments
 	DiscardUnstored func(wire.RecordingOf) []wire.WaitingSegments
-	// GiveUpNode moves the clusters that wait for a lost node, before that is removed. It may
-	// be nil.
-	GiveUpNode func(context.Context, wire.NodeName) error
+	// GiveUpNode moves the clusters that wait for a lost node, before that is removed. It calls
+	// clearing before it changes anything. It may be nil.
+	GiveUpNode func(ctx context.Context, name wire.NodeName, clearing placement.Clearing) error
 	// Ready returns why the agent cannot serve requests, or nil. Until its first success, all
 	// routes except /healthz, /readyz, /metrics and /openapi.json return its error.
 	Ready func() error
@@ -107,8 +116,26 @@ type Config struct {
 	Gatherer   prometheus.Gatherer   // served at /metrics
 	Registerer prometheus.Registerer // the handlers' own metrics
 
-	// Agent has the parts that only FrameDB's agent can give. Other programs leave it empty.
-	Agent agentparts.API
+	// The remaining fields are optional.
+
+	// Prover identifies the agents to each other. Without it, nobody counts as an agent.
+	Prover  *peerauth.Prover
+	Buckets *buckets.Service
+	// CheckPodDatabase is set on Kubernetes. It refuses another database in the pod of a node's
+	// agent, which has that many already.
+	CheckPodDatabase func(node wire.NodeName, existing int) error
+	// CopyNodes returns the nodes for the members of instances with three copies.
+	CopyNodes func() copies.Nodes
+	// ActivityTimeout limits the query for the activity of a cluster. 0 means the default. Tests set it.
+	ActivityTimeout time.Duration
+	// ThumbnailTimeout limits the time of ffmpeg for one thumbnail. 0 means the default. Tests set it.
+	ThumbnailTimeout time.Duration
+	// JobWarning, if not empty, is one line that each run of a job shows to its user.
+	JobWarning string
+	// IsPersonal is true for a user's own agent, which shows other users not even its metrics.
+	IsPersonal bool
+	// Connected is called for each new connection to the API, and its result when that is closed.
+	Connected func() (closed func())
 }
 
 // Server serves the REST API on any number of listeners.
@@ -126,7 +153,7 @@ func New(cfg Config) (*Server, error) {
 	s := &Server{cfg: cfg}
 	var err error
 	if cfg.Tokens == nil {
-		if s.cfg.Tokens, err = OpenAccess(agentparts.Access{AnonymousRole: "admin"}, cfg.Logger); err != nil {
+		if s.cfg.Tokens, err = web.OpenTokens(web.Policy{Anonymous: web.Admin}, cfg.Logger); err != nil {
 			return nil, err
 		}
 	}
@@ -146,7 +173,7 @@ func New(cfg Config) (*Server, error) {
 	if err := cfg.Registerer.Register(s.traffic); err != nil {
 		return nil, err
 	}
-	s.http = cfg.newHTTPServer(cfg.Agent.Prover.Admit(s.engine()))
+	s.http = cfg.newHTTPServer(cfg.Prover.Admit(s.engine()))
 	s.s3 = cfg.newHTTPServer(s.buckets)
 	return s, nil
 }
@@ -194,7 +221,7 @@ func (s *Server) engine() *gin.Engine {
 	if err := e.SetTrustedProxies(nil); err != nil {
 		panic(err) // nil is always allowed
 	}
-	if s.cfg.Agent.IsPersonal {
+	if s.cfg.IsPersonal {
 		e.Use(web.NoteCaller)
 	}
 	for _, r := range s.routes() {
@@ -211,7 +238,7 @@ func (s *Server) Handler() http.Handler { return s.http.Handler }
 // Serve serves requests on l. It returns nil after Shutdown.
 func (s *Server) Serve(l net.Listener) error {
 	limited := limitConnections(l, s.cfg.connections())
-	limited.connected = s.cfg.Agent.Connected
+	limited.connected = s.cfg.Connected
 	return serve(s.http, limited)
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/httpapi/ingestapi"
 	"github.com/framedb/framedb/internal/lib/images"
 )
 
@@ -39,7 +40,7 @@ type fakeIngest struct {
 	sizes  int   // of the frame that came with the most
 }
 
-var _ httpapi.Ingest = (*fakeIngest)(nil)
+var _ ingestapi.Ingest = (*fakeIngest)(nil)
 
 func (in *fakeIngest) Known(source wire.SourceID) error {
 	if source != in.known {
@@ -78,7 +79,7 @@ func (in *fakeIngest) add(n int64) {
 	in.peak = max(in.peak, in.holds)
 }
 
-func (in *fakeIngest) Hold(n int64) (httpapi.Hold, error) {
+func (in *fakeIngest) Hold(n int64) (ingestapi.Hold, error) {
 	if in.full {
 		e := wire.Errorf(wire.CodeOverloaded, "the memory is full")
 		e.RetryAfter = 1e9
@@ -88,7 +89,7 @@ func (in *fakeIngest) Hold(n int64) (httpapi.Hold, error) {
 	return &fakeHold{in, n}, nil
 }
 
-func (in *fakeIngest) Take(_ context.Context, source wire.SourceID, frames []ingest.Frame, level ingest.Level, h httpapi.Hold) ([]ingest.Result, error) {
+func (in *fakeIngest) Take(_ context.Context, source wire.SourceID, frames []ingest.Frame, level ingest.Level, h ingestapi.Hold) ([]ingest.Result, error) {
 	defer h.Release()
 	results := make([]ingest.Result, len(frames))
 	for i := range frames {

@@ -32,7 +32,7 @@ type limitListener struct {
 	slots  chan struct{} // one element for each open connection
 	closed chan struct{}
 	once   sync.Once
-	// connected is agentparts.API.Connected, and may be nil.
+	// connected is Config.Connected, and may be nil.
 	connected func() (closed func())
 }
 

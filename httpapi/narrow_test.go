@@ -17,6 +17,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/httpapi/web"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -25,7 +26,7 @@ const narrowToken = "narrow-0123456789"
 
 // narrowTokens is a file with the one token narrowToken.
 type narrowTokens struct {
-	*httpapi.Tokens
+	*web.Tokens
 	t    *testing.T
 	file string
 }
@@ -39,7 +40,7 @@ func (n *narrowTokens) configure(cfg *httpapiConfig) {
 	rewrite(n.t, wide, tokenFile)
 	rewrite(n.t, n.file, "")
 	var err error
-	if n.Tokens, err = httpapi.OpenNarrowTokens(wide, n.file, cfg.Logger); err != nil {
+	if n.Tokens, err = web.OpenTokens(web.Policy{File: wide, NarrowFile: n.file}, cfg.Logger); err != nil {
 		n.t.Fatal(err)
 	}
 	cfg.Tokens, cfg.Consumers = n.Tokens, idleConsumers{}

@@ -7,25 +7,26 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/httpapi/control"
 )
 
 // kube is Kubernetes with the nodes n1, which has an agent, and n3, which has
 // none.
 type kube struct {
-	nodes []httpapi.KubeNode
+	nodes []control.KubeNode
 	err   error
 }
 
 func newKube() *kube {
-	return &kube{nodes: []httpapi.KubeNode{
+	return &kube{nodes: []control.KubeNode{
 		{Name: "n1", Labels: map[string]string{"zone": "a"}, Info: map[string]string{"kubeletVersion": "v1.37.2"}, Address: "10.0.0.1", Hostname: "host1"},
 		{Name: "n3", Labels: map[string]string{"framedb": "fast"}, Tag: "fast", Address: "10.0.0.3", Hostname: "host3"},
 	}}
 }
 
-func (k *kube) Nodes(context.Context) ([]httpapi.KubeNode, error) { return k.nodes, k.err }
+func (k *kube) Nodes(context.Context) ([]control.KubeNode, error) { return k.nodes, k.err }
 
-func (k *kube) LabelNode(_ context.Context, name wire.NodeName, tag wire.NodeTag) (httpapi.KubeNode, error) {
+func (k *kube) LabelNode(_ context.Context, name wire.NodeName, tag wire.NodeTag) (control.KubeNode, error) {
 	for i := range k.nodes {
 		n := &k.nodes[i]
 		if n.Name != name {
@@ -38,12 +39,12 @@ func (k *kube) LabelNode(_ context.Context, name wire.NodeName, tag wire.NodeTag
 		}
 		return *n, k.err
 	}
-	return httpapi.KubeNode{}, wire.Errorf(wire.CodeNotFound, "Kubernetes has no node %q", name)
+	return control.KubeNode{}, wire.Errorf(wire.CodeNotFound, "Kubernetes has no node %q", name)
 }
 
-func (k *kube) PodsOn(_ context.Context, name wire.NodeName) ([]httpapi.KubePod, error) {
+func (k *kube) PodsOn(_ context.Context, name wire.NodeName) ([]control.KubePod, error) {
 	if name == "n1" {
-		return []httpapi.KubePod{{Name: "alpha-redis-node-0", IP: "172.16.0.9"}}, k.err
+		return []control.KubePod{{Name: "alpha-redis-node-0", IP: "172.16.0.9"}}, k.err
 	}
 	return nil, k.err
 }

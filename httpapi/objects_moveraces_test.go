@@ -53,20 +53,20 @@ func TestMoveOfAGroupLosesNothing(t *testing.T) {
 	t.Parallel()
 
 	a := apitest.StartWith(t, func(cfg *httpapi.Config) {
-		undisturbed, store := cfg.Agent.Buckets, cfg.Objects.Store("corpus")
+		undisturbed, store := cfg.Buckets, cfg.Objects.Store("corpus")
 		putAgain := func(key objects.Key) {
 			if _, err := store.Put(t.Context(), key, strings.NewReader("newer"), objects.PutOptions{}); err != nil {
 				t.Error(err)
 			}
 		}
 
-		cfg.Agent.Buckets = buckets.New(buckets.Config{
+		cfg.Buckets = buckets.New(buckets.Config{
 			Node: "n1", Dir: t.TempDir(), View: cfg.Store.View,
 			Catalogs: func(ctx context.Context, id wire.FrameDBID, use func(bodies.Catalog) error) error {
 				return undisturbed.Catalog(ctx, id, func(c bodies.Catalog) error { return use(disturbedCatalog{c, putAgain}) })
 			},
 		})
-		t.Cleanup(cfg.Agent.Buckets.Close)
+		t.Cleanup(cfg.Buckets.Close)
 	})
 	a.Bucket("corpus", mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0"))
 	b := manyBucket{url: a.URL, store: objects.New(rest(t, a.URL, "corpus"))}

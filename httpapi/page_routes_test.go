@@ -10,7 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/httpapi/web"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -77,7 +77,7 @@ func TestSessionReportsCallerRole(t *testing.T) {
 	}
 	a := newAPI(t, func(cfg *httpapiConfig) {
 		var err error
-		if cfg.Tokens, err = httpapi.OpenTokens(file, cfg.Logger); err != nil {
+		if cfg.Tokens, err = web.OpenTokens(web.Policy{File: file}, cfg.Logger); err != nil {
 			t.Fatal(err)
 		}
 	})

@@ -23,7 +23,7 @@ func withRedis(t *testing.T, members int, change ...func(*httpapiConfig)) (*api,
 	c := redistest.StartCluster(t, members)
 	sentinels := sentinel.New(sentinel.Config{Password: redistest.Password})
 	t.Cleanup(func() { sentinels.Close() })
-	patient := func(cfg *httpapiConfig) { cfg.Agent.ActivityTimeout = cmp.Or(cfg.Agent.ActivityTimeout, time.Minute) }
+	patient := func(cfg *httpapiConfig) { cfg.ActivityTimeout = cmp.Or(cfg.ActivityTimeout, time.Minute) }
 	a := newAPI(t, append(change, patient, func(cfg *httpapiConfig) { cfg.Sentinels, cfg.Password = sentinels, redistest.Password })...)
 	a.store.applied = nil
 	a.store.must(t, state.CreateClusters{Names: []wire.ClusterName{"real"}, Spec: wire.ClusterSpec{NodeTag: "node-1", Replicas: members, Quorum: 1}})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/internal/cameras/api/groupapi"
 	"github.com/framedb/framedb/internal/routing/placement"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -25,7 +26,7 @@ func TestEveryRouteThatChoosesAClusterAvoidsOneThatEvicts(t *testing.T) {
 		{"POST", "/routing/createMapping", `{"nodeTag":"node-1","sourceId":"new","metadata":{"groups":true}}`, "new"},
 	} {
 		a := newAPI(t, func(cfg *httpapi.Config) {
-			cfg.Agent.GiveUpNode = func(_ context.Context, _ wire.NodeName, clearing placement.Clearing) error {
+			cfg.GiveUpNode = func(_ context.Context, _ wire.NodeName, clearing placement.Clearing) error {
 				return clearing("from")
 			}
 		})
@@ -45,36 +46,6 @@ func TestEveryRouteThatChoosesAClusterAvoidsOneThatEvicts(t *testing.T) {
 		if c.path == "/v1/clusters/from" && len(decoded[wire.RemovedCluster](t, answer).Moved) != 1 {
 			t.Errorf("got %s, want one source as moved", answer.body)
 		}
-	}
-}
-
-// A program that embeds the API has only the public field, whose function cannot ask for the clearing.
-func TestNodeRemovalClearsItsClustersBeforeAProgramGivesThemUp(t *testing.T) {
-	var a *api
-	var clusterAtGiveUp wire.ClusterName
-	a = newAPI(t, func(cfg *httpapi.Config) {
-		cfg.GiveUpNode = func(context.Context, wire.NodeName) error {
-			m, _ := a.store.View().Mapping("gate", "node-1")
-			clusterAtGiveUp = m.Cluster
-			return wire.ErrConflict
-		}
-	})
-	for _, node := range []wire.NodeName{"n1", "n2"} {
-		a.store.must(t, state.RegisterNode{Node: wire.Node{Name: node, Tags: []wire.NodeTag{"node-1"}}})
-	}
-
-	for name, spec := range map[wire.ClusterName]wire.ClusterSpec{
-		"evicts": {MaxMemoryPolicy: "allkeys-lru"}, "from": {Node: "n2"}, "keeps": {},
-	} {
-		spec.NodeTag, spec.Replicas, spec.Quorum, spec.MaxMemory = "node-1", 1, 1, 1<<30
-		a.store.must(t, state.CreateClusters{Names: []wire.ClusterName{name}, Spec: spec})
-		a.store.report(name)
-	}
-	a.store.must(t, state.CreateMapping{Source: "gate", NodeTag: "node-1", Cluster: "from", Metadata: json.RawMessage(`{"groups":true}`)})
-
-	a.do("DELETE", "/v1/nodes/n2", "").want(t, 409)
-	if clusterAtGiveUp != "keeps" {
-		t.Errorf("got the source on %q, want it on keeps", clusterAtGiveUp)
 	}
 }
 
@@ -118,7 +89,7 @@ func TestEveryRouteThatMovesACameraStopsItFirst(t *testing.T) {
 		var calls *callingRaft
 		a := newAPI(t, func(cfg *httpapi.Config) {
 			calls = &callingRaft{raft: cfg.Raft.(*raft), store: cfg.Store.(*store)}
-			cfg.Raft, cfg.Consumers = calls, cfg.Groups.(httpapi.Consumers)
+			cfg.Raft, cfg.Consumers = calls, cfg.Groups.(groupapi.Consumers)
 		})
 		a.store.applied = nil
 		for node, name := range map[wire.NodeName]wire.ClusterName{"n1": "on-n1", "n2": "on-n2"} {

@@ -12,14 +12,14 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/internal/cameras/api/groupapi"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
 // idleConsumers has no frames of its own. It echoes what a consumer with acknowledgements
 // sends, and gives any other consumer one frame.
-type idleConsumers struct{ httpapi.Consumers }
+type idleConsumers struct{ groupapi.Consumers }
 
 func (idleConsumers) Serve(_ context.Context, conn net.Conn, in *bufio.Reader) {
 	defer conn.Close()

@@ -247,7 +247,7 @@ func (s *Server) v1Routes() []web.Route {
 
 func (s *Server) agentRoutes() []web.Route {
 	metrics := web.Early("/metrics", s.status.MetricsPage())
-	if s.cfg.Agent.IsPersonal {
+	if s.cfg.IsPersonal {
 		metrics.Role = web.Reader // they have the names of the user's directories and cameras
 	}
 	profiles := func(path string) web.Route {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/httpapi/web"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -29,13 +30,13 @@ const (
 const tokenFile = "# who may call\n\nrita  reader\t" + readerToken + "\nwalter writer " + writerToken + "\r\nada admin " + adminToken
 
 // withTokens makes an API require tokens and returns their file.
-func withTokens(t testing.TB, text string, change ...func(*httpapiConfig)) (a *api, tokens *httpapi.Tokens, file string) {
+func withTokens(t testing.TB, text string, change ...func(*httpapiConfig)) (a *api, tokens *web.Tokens, file string) {
 	t.Helper()
 	file = filepath.Join(t.TempDir(), "tokens")
 	rewrite(t, file, text)
 	a = newAPI(t, append(change, func(cfg *httpapiConfig) {
 		var err error
-		if tokens, err = httpapi.OpenTokens(file, cfg.Logger); err != nil {
+		if tokens, err = web.OpenTokens(web.Policy{File: file}, cfg.Logger); err != nil {
 			t.Fatal(err)
 		}
 		cfg.Tokens = tokens
@@ -252,7 +253,7 @@ func TestInvalidTokenFilesAreRefused(t *testing.T) {
 	} {
 		file := filepath.Join(t.TempDir(), "tokens")
 		rewrite(t, file, text)
-		_, err := httpapi.OpenTokens(file, slog.New(slog.DiscardHandler))
+		_, err := web.OpenTokens(web.Policy{File: file}, slog.New(slog.DiscardHandler))
 		if want == "" && err == nil {
 			continue
 		}
@@ -262,7 +263,7 @@ func TestInvalidTokenFilesAreRefused(t *testing.T) {
 			t.Errorf("the error shows the token: %v", err)
 		}
 	}
-	if _, err := httpapi.OpenTokens("/nonexistent", nil); !errors.Is(err, wire.ErrInvalidArgument) {
+	if _, err := web.OpenTokens(web.Policy{File: "/nonexistent"}, nil); !errors.Is(err, wire.ErrInvalidArgument) {
 		t.Errorf("no file: %v", err)
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/internal/cameras/api/groupapi"
 	"github.com/framedb/framedb/internal/lib/certs"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/internal/test/testkit/certstest"
@@ -24,7 +24,7 @@ import (
 // vanishingConsumers reports when a consumer's connection fails. If busy is set, it sends
 // once more after the consumer has vanished.
 type vanishingConsumers struct {
-	httpapi.Consumers
+	groupapi.Consumers
 	busy              bool
 	vanished, noticed chan struct{}
 }

@@ -24,7 +24,7 @@ type queueFixture struct {
 
 func newQueueFixture(t *testing.T) *queueFixture {
 	q := new(queueFixture)
-	q.fixture = newFixture(t, func(c *Config) { c.Parts.PostFindings = q.board.Post })
+	q.fixture = newFixture(t, func(c *Config) { c.PostFindings = q.board.Post })
 	return q
 }
 

@@ -92,7 +92,7 @@ func (k *queueKeeper) report(ctx context.Context) error {
 }
 
 func (k *queueKeeper) post(list []wire.Finding) {
-	if post := k.Service.cfg.Parts.PostFindings; post != nil {
+	if post := k.Service.cfg.PostFindings; post != nil {
 		post(k, list)
 	}
 }

@@ -15,7 +15,6 @@ import (
 
 	"github.com/framedb/framedb/actors/ingest/spool"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/agentparts"
 	"github.com/framedb/framedb/internal/lib/retry"
 )
 
@@ -70,8 +69,8 @@ type Config struct {
 	Logger     *slog.Logger          // nil disables logging
 	Registerer prometheus.Registerer // nil disables metrics
 
-	// Parts is set only by FrameDB's agent.
-	Parts agentparts.Ingest
+	// PostFindings replaces the findings of a part, such as what a queue has left in its cluster. It may be nil.
+	PostFindings func(part any, list []wire.Finding)
 
 	open func(path string) (spool.File, error) // see spool.Config
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/httpapi/web"
 	"github.com/framedb/framedb/internal/cameras/recording"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
@@ -29,7 +30,7 @@ func TestJobCommandsAreBoundByNarrowTokens(t *testing.T) {
 	fx := newJobFixture(t, func(cfg *httpapi.Config) {
 		wide := write("wide", "ada admin admin-0123456789\n")
 		narrow := write("narrow", "nina writer narrow-0123456789 sources=gate instances=corpus,site-n1\nrita reader reader-0123456789 sources=gate instances=corpus\n")
-		tokens, err := httpapi.OpenNarrowTokens(wide, narrow, cfg.Logger)
+		tokens, err := web.OpenTokens(web.Policy{File: wide, NarrowFile: narrow}, cfg.Logger)
 		if err != nil {
 			t.Fatal(err)
 		}

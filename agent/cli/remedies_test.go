@@ -10,6 +10,7 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/httpapi/web"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -54,7 +55,7 @@ func newRemedyFixture(t *testing.T, hasTokens bool) remedyFixture {
 
 	fx := remedyFixture{hasTokens: hasTokens}
 	fx.jobFixture = newJobFixture(t, func(cfg *httpapi.Config) {
-		cfg.Driver, cfg.Findings = "process", cfg.Agent.Buckets.Links().Findings
+		cfg.Driver, cfg.Findings = "process", cfg.Buckets.Links().Findings
 		cfg.Members = func() []wire.Member { return members }
 		if !hasTokens {
 			return
@@ -62,7 +63,7 @@ func newRemedyFixture(t *testing.T, hasTokens bool) remedyFixture {
 
 		file := clitest.Write(t, filepath.Join(t.TempDir(), "tokens"), []byte("ada admin admin-0123456789\nwalt writer writer-0123456789\n"))
 		var err error
-		if cfg.Tokens, err = httpapi.OpenTokens(file, cfg.Logger); err != nil {
+		if cfg.Tokens, err = web.OpenTokens(web.Policy{File: file}, cfg.Logger); err != nil {
 			t.Fatal(err)
 		}
 	})

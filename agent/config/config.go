@@ -253,6 +253,8 @@ type Extra struct {
 	NotifySocket string
 	// Timing is zero, which selects the defaults, except in tests.
 	Timing memory.Timing
+	// ThumbnailTimeout is zero, which selects the default, except in tests.
+	ThumbnailTimeout time.Duration
 	// Notes are for the log. They name values that are not used as they were typed, or probably meant.
 	Notes []string
 }

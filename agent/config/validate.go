@@ -15,7 +15,7 @@ import (
 
 	"github.com/framedb/framedb/agent/datadir"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/httpapi/web"
 	"github.com/framedb/framedb/internal/cameras/video"
 	"github.com/framedb/framedb/internal/lib/certs"
 )
@@ -268,7 +268,7 @@ func checkPassword(file, dir string) error {
 }
 
 func checkTokens(file, narrowFile string) error {
-	_, err := httpapi.OpenNarrowTokens(file, narrowFile, nil)
+	_, err := web.OpenTokens(web.Policy{File: file, NarrowFile: narrowFile}, nil)
 	return err
 }
 

@@ -62,8 +62,10 @@ func (s *Service) RemoveNode(c *gin.Context) (web.Reply, error) {
 		_, err := s.cfg.Control.ClearClusters(c, names...)
 		return err
 	}
-	if err := s.cfg.GiveUpNode(c.Request.Context(), name, clearing); err != nil {
-		return web.Reply{}, err
+	if s.cfg.GiveUpNode != nil {
+		if err := s.cfg.GiveUpNode(c.Request.Context(), name, clearing); err != nil {
+			return web.Reply{}, err
+		}
 	}
 	node := *row
 	if _, _, err := control.Propose[struct{}](s.cfg.Control, c, state.RemoveNode{Name: name}); err != nil {
@@ -72,10 +74,13 @@ func (s *Service) RemoveNode(c *gin.Context) (web.Reply, error) {
 	return web.Reply{Body: node}, s.cfg.Raft.Forget(c.Request.Context(), name)
 }
 
-// Raft is httpapi.Raft, which documents it.
+// Raft provides the operator's Raft actions.
 type Raft interface {
 	RaftStatus() wire.RaftStatus
+	// TransferLeadership makes a voter the leader. If to is empty, it picks the most
+	// up-to-date one.
 	TransferLeadership(ctx context.Context, to wire.NodeName) error
+	// Forget removes a permanently lost agent from Raft.
 	Forget(ctx context.Context, name wire.NodeName) error
 }
 

@@ -22,26 +22,34 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// Backups is httpapi.Backups, which documents it.
+// Backups gives access to the agent's configured backup targets.
 type Backups interface {
+	// Targets describes the targets, without secrets.
 	Targets() []wire.BackupTarget
+	// Repository returns the repository of a target.
+	//
+	// Errors: ErrNotFound with Field "target"; the message lists the known targets.
 	Repository(wire.BackupTargetName) (*backup.Repository, error)
 }
 
-// Store is httpapi.Store, which documents it.
+// Store is the part of raftstore.Store that the handlers use.
 type Store interface {
 	Propose(ctx context.Context, id wire.RequestID, cmd state.Command) (state.Result, error)
 	View() *state.View
 	Deployment() string
 	Subscribe(index uint64, tables ...wire.Table) *state.Subscription
+	// CatchUp waits until View contains all changes that any agent acknowledged before the
+	// call.
 	CatchUp(ctx context.Context) error
+	// Staleness returns the time since the last contact with the leader.
 	Staleness() time.Duration
 }
 
-// Synchronizer is httpapi.Synchronizer, which documents it.
+// Synchronizer is the part of actors.Actors that the handlers use.
 type Synchronizer interface {
 	Synchronize(ctx context.Context, adopt bool) ([]wire.ClusterName, error)
 	SynchronizeCluster(ctx context.Context, name wire.ClusterName) error
+	// Failover promotes a member to master. If to is empty, any replica may be chosen.
 	Failover(ctx context.Context, name wire.ClusterName, to wire.FrameDBID) error
 	Degraded() []string
 }
@@ -64,9 +72,9 @@ type Config struct {
 	Members      func() []wire.Member
 	Driver       string
 
-	// CheckPodDatabase is that of agentparts.API. It is nil outside Kubernetes.
+	// CheckPodDatabase is that of httpapi.Config. It is nil outside Kubernetes.
 	CheckPodDatabase func(node wire.NodeName, existing int) error
-	// CopyNodes is that of agentparts.API.
+	// CopyNodes is that of httpapi.Config.
 	CopyNodes func() copies.Nodes
 
 	Unstored        func() []wire.WaitingSegments

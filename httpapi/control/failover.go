@@ -41,8 +41,7 @@ func (s *Service) checkForce(in *wire.FailoverCluster) error {
 	return nil
 }
 
-// masterForcer is a Synchronizer that can force a master. Programs implement httpapi.Synchronizer,
-// so that interface cannot grow.
+// masterForcer is a Synchronizer that can force a master.
 type masterForcer interface {
 	ForceMaster(ctx context.Context, name wire.ClusterName, to wire.FrameDBID) error
 }

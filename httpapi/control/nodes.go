@@ -11,14 +11,19 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// Nodes is httpapi.Nodes, which documents it.
+// Nodes gives access to the nodes, labels and pods that Kubernetes keeps outside the
+// store.
 type Nodes interface {
+	// Nodes lists all nodes by name, also those without an agent.
 	Nodes(ctx context.Context) ([]KubeNode, error)
+	// LabelNode sets a node's tag, or removes it if tag is empty. The node's agent copies the
+	// change into the store.
 	LabelNode(ctx context.Context, name wire.NodeName, tag wire.NodeTag) (KubeNode, error)
+	// PodsOn lists the members on a node by name, with their addresses.
 	PodsOn(ctx context.Context, name wire.NodeName) ([]KubePod, error)
 }
 
-// KubeNode is httpapi.KubeNode, which documents it.
+// KubeNode is a Kubernetes node. Tag is derived from Labels.
 type KubeNode struct {
 	Name              wire.NodeName
 	Tag               wire.NodeTag
@@ -26,7 +31,7 @@ type KubeNode struct {
 	Address, Hostname string
 }
 
-// KubePod is httpapi.KubePod, which documents it.
+// KubePod is a member's pod.
 type KubePod struct {
 	Name wire.FrameDBID
 	IP   string

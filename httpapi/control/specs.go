@@ -6,8 +6,10 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Specs is httpapi.Specs, which documents it.
+// Specs reports which cluster specs the deployment supports. If it also has the method
+// CheckName(context.Context, wire.ClusterName, *wire.ClusterSpec) error, it can refuse the name of a new cluster.
 type Specs interface {
+	// Check returns an error that names a field if the driver cannot deploy the spec.
 	Check(*wire.ClusterSpec) error
 }
 

@@ -8,9 +8,11 @@ import (
 	"github.com/framedb/framedb/httpapi/web"
 )
 
-// Counters is httpapi.Counters, which documents it.
+// Counters records the results of decrement batches per cluster and transport ("http" or
+// "socket").
 type Counters interface {
 	Decremented(cluster wire.ClusterName, by string, results []wire.Decremented)
+	// Forget drops the series of a removed cluster.
 	Forget(cluster wire.ClusterName, by ...string)
 }
 

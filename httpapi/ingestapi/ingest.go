@@ -15,21 +15,34 @@ import (
 	"github.com/framedb/framedb/httpapi/web"
 )
 
-// Ingest is httpapi.Ingest, which documents it.
+// Ingest is the ingestion service as the handlers use it.
 type Ingest interface {
+	// Known returns ErrNotFound in Field "source" for an unknown source.
 	Known(source wire.SourceID) error
+	// Hold reserves memory for n bytes of frames before they are read.
+	//
+	// Errors: ErrOverloaded with RetryAfter, ErrUnavailable.
 	Hold(n int64) (Hold, error)
+	// Take ingests frames, returns one result for each, and releases hold. See
+	// ingest.Service.Ingest.
 	Take(ctx context.Context, source wire.SourceID, frames []ingest.Frame, level ingest.Level, hold Hold) ([]ingest.Result, error)
+	// FromStream and FromImages ingest the frames in r and pass every frame's result to the
+	// callback. See ingest.Service.
 	FromStream(ctx context.Context, source wire.SourceID, r io.Reader, level ingest.Level, each func(ingest.Result) error) error
 	FromImages(ctx context.Context, source wire.SourceID, r io.Reader, level ingest.Level, each func(ingest.Result) error) error
 	IngestStatus() wire.IngestStatus
 }
 
-// Hold is httpapi.Hold, which documents it.
+// Hold is memory reserved for frames.
 type Hold interface {
+	// Buffer returns the n reserved bytes, uninitialized. They are valid until Release.
 	Buffer(n int) []byte
+	// Grow returns a buffer with the contents of b and a capacity of at least n. b is nil or
+	// an earlier result, and is invalid after a successful call. Errors: those of Ingest.Hold.
 	Grow(b []byte, n int) ([]byte, error)
+	// Free releases one result of Grow. b may be nil.
 	Free(b []byte)
+	// Release frees all of the memory. Further calls do nothing.
 	Release()
 }
 

@@ -18,9 +18,12 @@ import (
 	"github.com/framedb/framedb/internal/memory/replicawait"
 )
 
-// Objects is httpapi.Objects, which documents it.
+// Objects opens the object stores of instances. pool.Pool implements it.
 type Objects interface {
+	// Store returns an instance's object store. It never fails; the store's methods report an
+	// invalid or unknown ID.
 	Store(wire.FrameDBID) *objects.Store
+	// Usage estimates the bytes that a persistent instance uses.
 	Usage(context.Context, wire.FrameDBID) (int64, error)
 }
 

@@ -20,7 +20,8 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/agent"
-	"github.com/framedb/framedb/internal/agentparts"
+	"github.com/framedb/framedb/agent/cli/local"
+	"github.com/framedb/framedb/agent/config"
 	"github.com/framedb/framedb/internal/test/testkit/agenttest"
 	"github.com/framedb/framedb/internal/test/testkit/proctest"
 )
@@ -39,14 +40,15 @@ func TestMain(m *testing.M) {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	flags := agent.Command().Flags()
+	flags := local.Agent(agent.Run, agent.Version()).Flags()
 	err := flags.Parse(os.Args[1:])
-	var cfg agent.Config
+	var cfg config.Config
 	if err == nil {
-		cfg, err = agent.Load(flags, os.Environ())
+		cfg, err = config.Load(flags, os.Environ())
 	}
 	if err == nil {
-		err = agent.Run(agentparts.WithThumbnailTimeout(ctx, waitTimeout), cfg, agent.NewLogger(cfg, os.Stderr), func(agent.Config) {})
+		config.ExtraOf(&cfg).ThumbnailTimeout = waitTimeout
+		err = agent.Run(ctx, cfg, config.NewLogger(cfg, os.Stderr), func(config.Config) {})
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -13,7 +13,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/httpapi/s3"
-	"github.com/framedb/framedb/internal/agentparts"
+	"github.com/framedb/framedb/httpapi/web"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/internal/test/testkit/apitest"
 	"github.com/framedb/framedb/raftstore/state"
@@ -22,8 +22,8 @@ import (
 // signedBy is a caller of TestEachOperationChecksItsCaller.
 type signedBy struct{ key, secret string }
 
-func startWithAccess(t *testing.T, access agentparts.Access) *apitest.API {
-	tokens, err := httpapi.OpenAccess(access, nil)
+func startWithAccess(t *testing.T, access web.Policy) *apitest.API {
+	tokens, err := web.OpenTokens(access, nil)
 	check(t, err)
 
 	api := apitest.StartWith(t, func(cfg *httpapi.Config) { cfg.Tokens = tokens })
@@ -66,12 +66,12 @@ func TestEachOperationChecksItsCaller(t *testing.T) {
 	unsigned, anyKeys := signedBy{}, signedBy{"any", "any"}
 
 	for name, c := range map[string]struct {
-		access     agentparts.Access
+		access     web.Policy
 		own, other string // the roles of this user and of another, without a token
 	}{
-		"by default":       {agentparts.Access{}, "", ""},
-		"dev":              {agentparts.Access{AdmitsOwnUser: true}, "admin", ""},
-		"anonymous reader": {agentparts.Access{AnonymousRole: "reader"}, "reader", "reader"},
+		"by default":       {web.Policy{}, "", ""},
+		"dev":              {web.Policy{AdmitsOwnUser: true}, "admin", ""},
+		"anonymous reader": {web.Policy{Anonymous: web.Reader}, "reader", "reader"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -93,7 +93,7 @@ func TestEachOperationChecksItsCaller(t *testing.T) {
 }
 
 func TestRefusalNamesTheCommandThatMakesAToken(t *testing.T) {
-	e := &endpoint{api: startWithAccess(t, agentparts.Access{})}
+	e := &endpoint{api: startWithAccess(t, web.Policy{})}
 
 	for _, token := range []string{"", "unknown"} {
 		if got := (user{T: t, endpoint: e, token: token}).send("GET", "/", "").body; !strings.Contains(got, "framedb token create") {

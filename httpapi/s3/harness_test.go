@@ -19,6 +19,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/httpapi/web"
 	"github.com/framedb/framedb/internal/test/testkit/apitest"
 	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/test/testkit/redistest"
@@ -35,11 +36,11 @@ type endpoint struct {
 	auditFile string
 }
 
-func openTokens(t *testing.T) *httpapi.Tokens {
+func openTokens(t *testing.T) *web.Tokens {
 	file := filepath.Join(t.TempDir(), "tokens")
 	check(t, os.WriteFile(file, []byte("ada writer "+secretOf("ada")+"\nbob reader "+secretOf("bob")), 0o600))
 	check(t, os.WriteFile(file+".narrow", []byte("nat writer "+secretOf("nat")+" instances=mem\ndan writer "+secretOf("dan")+" instances=disk\ncon consumer "+secretOf("con")+" sources=*"), 0o600))
-	tokens, err := httpapi.OpenNarrowTokens(file, file+".narrow", slog.New(slog.DiscardHandler))
+	tokens, err := web.OpenTokens(web.Policy{File: file, NarrowFile: file + ".narrow"}, slog.New(slog.DiscardHandler))
 	check(t, err)
 	return tokens
 }

@@ -15,7 +15,7 @@ func TestVersionOfAPersonalAgent(t *testing.T) {
 		"StaysOnceItHasAnAnswer":      testNoReturnAfterAnswer,
 		"StaysWhileItHasAWorker":      testNoReturnBesideWorker,
 		"ReturnsOnlyWithItsOwnFrames": testNoReturnWithOtherFrames,
-	}, func(cfg *httpapi.Config) { cfg.Agent.IsPersonal = true })
+	}, func(cfg *httpapi.Config) { cfg.IsPersonal = true })
 }
 
 func TestVersionOfAServer(t *testing.T) {

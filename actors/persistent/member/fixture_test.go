@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/agentparts"
 	"github.com/framedb/framedb/internal/persistent/buckets"
 	"github.com/framedb/framedb/internal/persistent/copies"
 	"github.com/framedb/framedb/internal/persistent/galera"
@@ -95,7 +94,7 @@ func newFixture(t *testing.T) *fixture {
 
 	service := buckets.New(buckets.Config{Node: "c", Dir: t.TempDir(), View: fx.store.View})
 	t.Cleanup(service.Close)
-	parts := &agentparts.Copies{
+	parts := &Copies{
 		Host: fx.host, Buckets: service, Nodes: func() copies.Nodes { return copies.Nodes{} },
 		Passwords: func() []string { return []string{"password"} },
 	}

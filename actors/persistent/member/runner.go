@@ -9,7 +9,7 @@ import (
 
 	"github.com/framedb/framedb/actors/task"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/agentparts"
+	"github.com/framedb/framedb/internal/persistent/buckets"
 	"github.com/framedb/framedb/internal/persistent/copies"
 	"github.com/framedb/framedb/internal/persistent/galera"
 )
@@ -21,9 +21,20 @@ type Store interface {
 	CatchUp(ctx context.Context) error
 }
 
+// Copies has the parts for persistent instances with three copies.
+type Copies struct {
+	Host    galera.Host
+	Buckets *buckets.Service
+	Nodes   func() copies.Nodes
+	// Passwords returns the deployment's password, followed by the previous one during a rotation.
+	Passwords func() []string
+	// Joined is called while this node's member of an instance is complete.
+	Joined func(wire.FrameDBID)
+}
+
 // Runner has four goroutines for each member on its node. The servers outlive it.
 type Runner struct {
-	*agentparts.Copies
+	*Copies
 	Node   wire.NodeName
 	Store  Store
 	Logger *slog.Logger

@@ -16,6 +16,8 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/httpapi/objectapi"
+	"github.com/framedb/framedb/httpapi/web"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/internal/test/testkit/apitest"
 	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
@@ -26,7 +28,7 @@ type localAgent struct {
 	*apitest.API
 	t       *testing.T
 	folder  string
-	objects httpapi.Objects
+	objects objectapi.Objects
 }
 
 func (a *localAgent) write(name, text string) string {
@@ -52,7 +54,7 @@ func TestLocalObject(t *testing.T) {
 	a := &localAgent{t: t, folder: t.TempDir()}
 	a.API = apitest.StartWith(t, func(cfg *httpapi.Config) {
 		wide, narrow := a.write("wide", "ada admin admin-0123456789\n"), a.write("narrow", "nina reader narrow-0123456789 sources=cam instances=corpus\n")
-		tokens, err := httpapi.OpenNarrowTokens(wide, narrow, cfg.Logger)
+		tokens, err := web.OpenTokens(web.Policy{File: wide, NarrowFile: narrow}, cfg.Logger)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -29,8 +29,8 @@ type Config struct {
 	Store   func(wire.FrameDBID) *objects.Store
 	Buckets *buckets.Service // nil where there are no buckets
 	Logger  *slog.Logger
-	Warning string // agentparts.API.JobWarning
-	// IsPersonal is that of agentparts.API.
+	Warning string // httpapi.Config.JobWarning
+	// IsPersonal is that of httpapi.Config.
 	IsPersonal bool
 	// Forward is control.Service.ForwardGet.
 	Forward func(caller *http.Request, to wire.NodeName, path string, answer any) error

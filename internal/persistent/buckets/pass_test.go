@@ -45,7 +45,7 @@ func (b *trio) serve() *apitest.API {
 	})
 	b.Cleanup(service.Close)
 
-	return apitest.StartWith(b, func(cfg *httpapi.Config) { cfg.Objects, cfg.Agent.Buckets = oneStore{b.store}, service })
+	return apitest.StartWith(b, func(cfg *httpapi.Config) { cfg.Objects, cfg.Buckets = oneStore{b.store}, service })
 }
 
 // sweptBackend adds the sweep, which has no route.

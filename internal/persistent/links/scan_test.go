@@ -23,6 +23,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/httpapi/web"
 	"github.com/framedb/framedb/internal/persistent/bodies"
 	"github.com/framedb/framedb/internal/persistent/links"
 	"github.com/framedb/framedb/internal/test/testkit"
@@ -345,7 +346,7 @@ func scanNeedsAdminToForce(fx *fixture) {
 	file := filepath.Join(fx.t.TempDir(), "tokens")
 	must(fx.t, os.WriteFile(file, []byte("ada admin aaaaaaaaaaaaaaaa\nbob writer "+writer+"\n"), 0o600))
 
-	tokens, err := httpapi.OpenTokens(file, fx.config.Logger)
+	tokens, err := web.OpenTokens(web.Policy{File: file}, fx.config.Logger)
 	must(fx.t, err)
 
 	cfg := fx.config

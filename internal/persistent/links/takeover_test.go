@@ -8,6 +8,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/httpapi/control"
 	"github.com/framedb/framedb/internal/persistent/links"
 	"github.com/framedb/framedb/internal/test/testkit/apitest"
 	"github.com/framedb/framedb/internal/test/testkit/linktest"
@@ -97,7 +98,7 @@ func takeoverKeepsTheGrant(fx *fixture) {
 
 // hookedStore calls a function before each proposal.
 type hookedStore struct {
-	httpapi.Store
+	control.Store
 	before func(wire.RequestID)
 }
 
@@ -116,7 +117,7 @@ func TestTakeoverUndoesNoChangeOfAnAdmin(t *testing.T) {
 		taken := state.PutLink{Bucket: "corpus", Spec: spec}
 		taken.Spec.Node = "n2"
 
-		var store httpapi.Store
+		var store control.Store
 		api := apitest.StartWith(t, func(cfg *httpapi.Config) {
 			store = cfg.Store
 			cfg.Store = &hookedStore{store, func(id wire.RequestID) {

@@ -130,7 +130,7 @@ func TestImportsPointDownwards(t *testing.T) {
 
 		from, fromLevel := partOf(d.from)
 		to, toLevel := partOf(d.to)
-		hasOwnRule := isBelow(d.from, "client") || (isBelowAny(d.to, wings) && !isBelowAny(d.from, wings)) || d.from == agentParts || d.to == agentParts
+		hasOwnRule := isBelow(d.from, "client") || (isBelowAny(d.to, wings) && !isBelowAny(d.from, wings))
 		if from != to && toLevel >= fromLevel && !isBelowAny(d.to, shared) && !hasOwnRule {
 			t.Errorf("%s imports %s, but %s is not below %s: move what both need to a lower level", d.file, d.to, to, from)
 		}
@@ -200,10 +200,8 @@ func TestInternalHasOnlyKnownEntries(t *testing.T) {
 
 	for _, entry := range entries {
 		folder := "internal/" + entry.Name()
-		if _, level := partOf(folder); level < 0 && folder != agentParts {
+		if _, level := partOf(folder); level < 0 {
 			t.Errorf("%s belongs to no level: put it below one of %v", folder, levels)
 		}
 	}
 }
-
-const agentParts = "internal/agentparts"

@@ -13,10 +13,14 @@ import (
 	"github.com/framedb/framedb/httpapi/web"
 )
 
-// Consumers is httpapi.Consumers, which documents it.
+// Consumers is the part of groups.Hub that the handlers use.
 type Consumers interface {
+	// Serve runs the consumer protocol until conn closes or ctx ends. It closes conn.
 	Serve(ctx context.Context, conn net.Conn, in *bufio.Reader)
+	// Each calls f for count frames, or indefinitely if count is 0. It acknowledges each frame
+	// for which f returns nil.
 	Each(ctx context.Context, in wire.Consume, count int, f func(frame wire.ConsumedFrame, data []byte) error) error
+	// PrepareMove copies the groups of a source to the cluster that it is about to move to.
 	PrepareMove(ctx context.Context, source wire.SourceID, tag wire.NodeTag, to wire.ClusterName) error
 }
 

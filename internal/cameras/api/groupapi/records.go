@@ -14,9 +14,11 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// Groups is httpapi.Groups, which documents it.
+// Groups is the part of groups.Hub that maintains recorded groups.
 type Groups interface {
 	control.Subscriber
+	// RemoveGroup releases the frames of a group that has no consumers. It calls unrecord to
+	// delete the group's record.
 	RemoveGroup(ctx context.Context, name wire.GroupName, unrecord func() error) (wire.RemovedGroup, error)
 }
 

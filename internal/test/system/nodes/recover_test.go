@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/framedb/framedb/agent"
+	"github.com/framedb/framedb/agent/cli/local"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/internal/test/testkit/agenttest"
@@ -16,7 +16,7 @@ import (
 func recoverIn(t *testing.T, dir string, args ...string) (string, error) {
 	t.Helper()
 	var out strings.Builder
-	cmd := agent.RecoverCommand()
+	cmd := local.Recover()
 	cmd.SetOut(&out)
 	cmd.SetArgs(append([]string{"--data-dir", dir}, args...))
 	cmd.SilenceErrors, cmd.SilenceUsage = true, true

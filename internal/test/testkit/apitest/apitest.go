@@ -27,7 +27,6 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/agentparts"
 	"github.com/framedb/framedb/internal/memory/sentinel"
 	"github.com/framedb/framedb/internal/persistent/bodies"
 	"github.com/framedb/framedb/internal/persistent/buckets"
@@ -147,7 +146,7 @@ func start(t testing.TB, stores *buckets.Stores, s3Origins []s3client.Target, ha
 		Store: a.store, Raft: noopAgent{}, Sync: noopAgent{}, Sentinels: sentinels, Objects: objects,
 		Members: func() []wire.Member { return nil }, Ready: func() error { return nil },
 		Logger: slog.New(slog.DiscardHandler), Gatherer: metrics, Registerer: metrics,
-		Agent: agentparts.API{Buckets: a.Buckets},
+		Buckets: a.Buckets,
 	}
 	configure(&cfg)
 	server, err := httpapi.New(cfg)

@@ -19,6 +19,7 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/httpapi/control"
 	"github.com/framedb/framedb/internal/cameras/groups"
 	"github.com/framedb/framedb/internal/memory/clusterpool"
 	"github.com/framedb/framedb/internal/test/testkit"
@@ -44,7 +45,7 @@ func StartAgent(t *testing.T, small ...wire.ClusterName) *Agent {
 		servers[name] = startRedis(t, "16mb")
 	}
 
-	var store httpapi.Store
+	var store control.Store
 	var clusters *clusterpool.Pool
 	api := apitest.StartWith(t, func(cfg *httpapi.Config) {
 		store = cfg.Store
@@ -77,7 +78,7 @@ func startRedis(t *testing.T, maxMemory string) *redistest.Cluster {
 }
 
 // startKeeper keeps the groups of a cluster, as its owner does.
-func startKeeper(t *testing.T, store httpapi.Store, clusters *clusterpool.Pool, name wire.ClusterName) {
+func startKeeper(t *testing.T, store control.Store, clusters *clusterpool.Pool, name wire.ClusterName) {
 	t.Helper()
 	cluster, err := clusters.Get(store.View(), name)
 	if err != nil {

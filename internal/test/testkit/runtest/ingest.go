@@ -10,6 +10,7 @@ import (
 	client "github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/httpapi/ingestapi"
 	"github.com/framedb/framedb/internal/cameras/groups"
 )
 
@@ -20,7 +21,7 @@ type ingestAdapter struct {
 }
 
 // startIngest stores frames until the test ends. It fetches from no input.
-func startIngest(t *testing.T, api *httpapi.Config) httpapi.Ingest {
+func startIngest(t *testing.T, api *httpapi.Config) ingestapi.Ingest {
 	t.Helper()
 	router := intake.New(intake.Config{
 		Node: api.Node, Password: api.Password, View: api.Store.View,
@@ -48,7 +49,7 @@ func (a ingestAdapter) Known(source wire.SourceID) error {
 	return err
 }
 
-func (a ingestAdapter) Hold(n int64) (httpapi.Hold, error) {
+func (a ingestAdapter) Hold(n int64) (ingestapi.Hold, error) {
 	grant, err := a.Admit(n)
 	if err != nil {
 		return nil, err
@@ -56,7 +57,7 @@ func (a ingestAdapter) Hold(n int64) (httpapi.Hold, error) {
 	return &reservation{a.Service, grant}, nil
 }
 
-func (a ingestAdapter) Take(ctx context.Context, source wire.SourceID, batch []client.Frame, level client.Level, held httpapi.Hold) ([]client.Result, error) {
+func (a ingestAdapter) Take(ctx context.Context, source wire.SourceID, batch []client.Frame, level client.Level, held ingestapi.Hold) ([]client.Result, error) {
 	return a.Ingest(ctx, source, batch, ingest.Options{Level: level, Grant: held.(*reservation).Grant})
 }
 
