@@ -137,7 +137,7 @@ func (c *cameraFetcher) record() video.Recording {
 }
 
 func (c *cameraFetcher) failed(reason *video.Failure) {
-	if reason.Cause == video.CauseNoFFmpeg || reason.Cause == video.CauseBadFFmpeg {
+	if reason.Cause == wire.CauseNoFFmpeg || reason.Cause == wire.CauseBadFFmpeg {
 		reason.Cause += " on " + string(c.Service.cfg.Agent)
 	}
 	if c.Status().Camera.Cause != reason.Cause {

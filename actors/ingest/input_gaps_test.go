@@ -51,7 +51,7 @@ func TestCameraReportsItsGapsToTheGroups(t *testing.T) {
 		for _, f := range []video.Frame{good, good, damaged, damaged, good, good} {
 			c.deliver(f, "64x36")
 		}
-		c.failed(&video.Failure{Cause: video.CauseUnreachable})
+		c.failed(&video.Failure{Cause: wire.CauseUnreachable})
 		c.deliver(good, "64x36")
 		c.deliver(video.Frame{Time: time.Now(), Skipped: true, First: true}, "64x36")
 		close(c.backlog)

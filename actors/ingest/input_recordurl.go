@@ -52,7 +52,7 @@ func (c *cameraFetcher) setRecordState(state wire.CameraState) {
 
 func (c *cameraFetcher) recordingFailed(reason *video.Failure) {
 	in := &c.Input.Camera
-	if reason.Cause == video.CauseLogin && in.recordAddress().Login == "" {
+	if reason.Cause == wire.CauseLogin && in.recordAddress().Login == "" {
 		reason.Detail = "it gets the camera's login only on the same protocol, host and port: put user:password into the URL"
 	}
 	if c.Status().Camera.RecordState != wire.CameraDown {

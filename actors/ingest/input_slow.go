@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/cameras/video"
 )
 
@@ -36,5 +37,5 @@ func (c *cameraFetcher) slownessLocked() error {
 	case video.DecodeNothing:
 		consequence = "the camera is only recorded for now"
 	}
-	return fmt.Errorf("%s, so %s: %s", video.CauseTooSlow, consequence, video.SlowRemedy)
+	return fmt.Errorf("%s, so %s: %s", wire.CauseTooSlow, consequence, video.SlowRemedy)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/cameras/video"
 )
 
@@ -30,7 +31,7 @@ func TestCameraCountsFramesThatDecodingWasTooSlowFor(t *testing.T) {
 
 func TestCameraThatIsSlowAlsoReportsDamage(t *testing.T) {
 	got := fmt.Sprint(statusAfter(t, video.Frame{Late: true, Errors: 2}).Trouble)
-	if !strings.HasPrefix(got, video.CauseTooSlow) || !strings.Contains(got, "2 decoding errors") {
+	if !strings.HasPrefix(got, wire.CauseTooSlow) || !strings.Contains(got, "2 decoding errors") {
 		t.Errorf("got the trouble %q, want slow decoding first, and then the decoding errors", got)
 	}
 }

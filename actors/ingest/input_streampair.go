@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/cameras/video"
 	"github.com/framedb/framedb/internal/lib/retry"
 )
@@ -85,7 +86,7 @@ func (p *streamPair) change(f func()) {
 }
 
 func (p *streamPair) decoderFailedLocked(reason *video.Failure, now time.Time) {
-	p.isLoginInDoubt = reason.Cause == video.CauseLogin
+	p.isLoginInDoubt = reason.Cause == wire.CauseLogin
 	explainRefusal(reason, p.decoder, p.copier)
 
 	// Each stream may be evicted before it has video. If neither gets any, the camera has another fault.
@@ -94,7 +95,7 @@ func (p *streamPair) decoderFailedLocked(reason *video.Failure, now time.Time) {
 	}
 	p.copierHadVideo = false
 
-	isEvicted := reason.Cause == video.CauseNoPictures && now.Sub(p.copier.admittedAt) < evictionTime
+	isEvicted := reason.Cause == wire.CauseNoPictures && now.Sub(p.copier.admittedAt) < evictionTime
 	if !isEvicted {
 		p.evictions, p.pausedUntil = 0, time.Time{}
 		return
@@ -110,7 +111,7 @@ func (p *streamPair) decoderFailedLocked(reason *video.Failure, now time.Time) {
 func (p *streamPair) copierFailedLocked(reason *video.Failure, now time.Time) {
 	p.copierHadVideo = p.copier.hasVideo
 	if now.Before(p.pausedUntil) {
-		reason.Cause, reason.Detail = video.CauseUnsupported, "the camera allows only one session, which the frames keep: "+oneSessionRemedy
+		reason.Cause, reason.Detail = wire.CauseUnsupported, "the camera allows only one session, which the frames keep: "+oneSessionRemedy
 		return
 	}
 	explainRefusal(reason, p.copier, p.decoder)
@@ -118,7 +119,7 @@ func (p *streamPair) copierFailedLocked(reason *video.Failure, now time.Time) {
 
 // explainRefusal names the likely reason if the camera knows a stream, but plays only the other one.
 func explainRefusal(reason *video.Failure, failed, other streamState) {
-	isRefused := reason.Cause == video.CauseNoPictures && !failed.admittedAt.IsZero() && !failed.hasVideo
+	isRefused := reason.Cause == wire.CauseNoPictures && !failed.admittedAt.IsZero() && !failed.hasVideo
 	if isRefused && other != (streamState{}) {
 		reason.Detail += "; if the camera allows only one session, " + oneSessionRemedy
 	}

@@ -78,7 +78,7 @@ func TestStreamPairTriesWrongLoginOnlyInDecoder(t *testing.T) {
 	<-asked
 	runCameras(t, fx.sub)
 
-	testkit.Until(t, "the decoder's login is refused", testkit.Holds(func() bool { return fx.says(fx.sub, video.CauseLogin) }))
+	testkit.Until(t, "the decoder's login is refused", testkit.Holds(func() bool { return fx.says(fx.sub, wire.CauseLogin) }))
 	select {
 	case <-hasConnected:
 		t.Error("got a connection of the copier, want none while the login is refused")
@@ -107,7 +107,7 @@ func TestStreamPairStartsCopierOnceLoginIsAccepted(t *testing.T) {
 
 func TestStreamPairRecordsWhileDecoderFailsForOtherReason(t *testing.T) {
 	fx := newPairFixture(t, "rtsp://camera.invalid/sub", "admin:right")
-	fx.sub.Failed(&video.Failure{Cause: video.CauseNoPictures, Detail: "404 Not Found"})
+	fx.sub.Failed(&video.Failure{Cause: wire.CauseNoPictures, Detail: "404 Not Found"})
 
 	if fx.copierWaits(time.Now()) || fx.says(fx.sub, "one session") {
 		t.Errorf("got a waiting copier or a wrong hint in %v, want neither", fx.failures)
@@ -118,7 +118,7 @@ func TestStreamPairLetsCopierTryItsOwnLogin(t *testing.T) {
 	decoder := &video.Camera{Address: wire.CameraAddress{Login: "viewer:wrong"}, Failed: func(*video.Failure) {}}
 	pair := pairStreams(decoder, &video.Camera{Address: wire.CameraAddress{Login: "admin:right"}})
 
-	decoder.Failed(&video.Failure{Cause: video.CauseLogin})
+	decoder.Failed(&video.Failure{Cause: wire.CauseLogin})
 	if pair.copierWaits(time.Now()) {
 		t.Error("got a copier that waits for another login, want it to connect")
 	}
@@ -137,7 +137,7 @@ func TestStreamPairExplainsRefusedSession(t *testing.T) {
 
 func TestStreamPairPausesCopierThatEvictsDecoder(t *testing.T) {
 	fx := newPairFixture(t, "rtsp://camera.invalid/sub", "")
-	ended := func() *video.Failure { return &video.Failure{Cause: video.CauseNoPictures} }
+	ended := func() *video.Failure { return &video.Failure{Cause: wire.CauseNoPictures} }
 
 	// The camera drops the older session for each new one.
 	for i, want := range []time.Duration{0, 0, 1, 2, 4, 8, 16, 16} {
@@ -175,9 +175,9 @@ func TestStreamPairCountsEvictionsIfEitherStreamHasVideo(t *testing.T) {
 				fx.main.Deliver(video.Frame{}, "")
 			}
 			fx.sub.Admitted()
-			fx.main.Failed(&video.Failure{Cause: video.CauseNoPictures})
+			fx.main.Failed(&video.Failure{Cause: wire.CauseNoPictures})
 			fx.main.Admitted()
-			fx.change(func() { fx.decoderFailedLocked(&video.Failure{Cause: video.CauseNoPictures}, fx.copier.admittedAt) })
+			fx.change(func() { fx.decoderFailedLocked(&video.Failure{Cause: wire.CauseNoPictures}, fx.copier.admittedAt) })
 		}
 
 		if got := fx.copierWaits(fx.copier.admittedAt); got != copierHasVideo {

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/cameras/video"
 	"github.com/framedb/framedb/internal/lib/findings"
 )
 
@@ -27,11 +26,11 @@ func cameraFindings(inputs []wire.IngestInput) (list []wire.Finding) {
 			f.Grade, f.Notice = wire.GradeWarning, true
 			f.What = fmt.Sprintf("the camera of source %s (%s) is down on node %s: %s", in.Source, in.Camera.URL, in.Camera.Node, in.Trouble)
 		}
-		if in.Camera.Cause == video.CauseLogin {
+		if in.Camera.Cause == wire.CauseLogin {
 			f.Remedy = "Write user:password into a file, and give it to the camera."
 			f.Command = fmt.Sprintf("framedb camera update %s --login-file FILE", in.Source)
 		}
-		if in.Camera.Cause == video.CauseCertificate {
+		if in.Camera.Cause == wire.CauseCertificate {
 			f.Remedy = "Save the camera's certificate or its authority in a PEM file, and give it to the camera."
 			f.Command = fmt.Sprintf("framedb camera update %s --ca-file FILE", in.Source)
 		}

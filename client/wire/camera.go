@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unicode"
 	"unicode/utf8"
 )
@@ -102,6 +103,26 @@ const (
 	CameraStreaming  CameraState = "streaming"
 	CameraDown       CameraState = "down" // the agent keeps reconnecting; see CameraStatus.Cause
 )
+
+// Values of CameraStatus.Cause.
+const (
+	CauseUnreachable = "unreachable"
+	CauseCertificate = "its certificate is not trusted"
+	CauseLogin       = "login refused"
+	CauseUnsupported = "not supported"
+	CauseNoPictures  = "no pictures"
+	CauseTooSlow     = "decoding is too slow"
+	CauseClockJump   = "its clock jumped"
+	CauseResolution  = "its resolution has changed"
+	CauseRecording   = "its recording cannot be written"
+	CauseNoFFmpeg    = "ffmpeg is not installed"
+	CauseBadFFmpeg   = "ffmpeg cannot be used"
+	CauseNoAgent     = "its agent does not answer" // its state is unknown
+)
+
+// CameraKilledWithin is the time after the stop of a camera by which its ffmpeg has exited or got SIGKILL.
+// A move to another node relies on it.
+const CameraKilledWithin = 3 * time.Second
 
 // CameraStatus reports on a camera. Its counts begin when the agent takes the camera.
 type CameraStatus struct {

@@ -15,9 +15,6 @@ import (
 // cameraStatusTimeout limits the question to the agent that runs a camera.
 const cameraStatusTimeout = 3 * time.Second
 
-// CauseNoAgent is the cause of a camera whose state is unknown.
-const CauseNoAgent = "its agent does not answer"
-
 // IngestStatusOf asks another agent about one source, or about all if source is empty.
 func (s *Service) IngestStatusOf(caller *http.Request, node wire.NodeName, source wire.SourceID) (status wire.IngestStatus, err error) {
 	ctx, cancel := context.WithTimeout(caller.Context(), cameraStatusTimeout)
@@ -40,7 +37,7 @@ func (s *Service) RemoteCamera(c *gin.Context, source wire.SourceID) []wire.Inge
 	}
 	theirs, err := s.IngestStatusOf(c.Request, node, source)
 	if err != nil {
-		status := wire.CameraStatus{URL: row.Camera.URL, Node: node, State: wire.CameraDown, Cause: CauseNoAgent}
+		status := wire.CameraStatus{URL: row.Camera.URL, Node: node, State: wire.CameraDown, Cause: wire.CauseNoAgent}
 		return []wire.IngestInput{{Source: source, Camera: &status, Trouble: err.Error()}}
 	}
 	return slices.DeleteFunc(theirs.Inputs, func(in wire.IngestInput) bool { return in.Camera == nil })

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/cameras/video"
 	"github.com/framedb/framedb/internal/lib/retry"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -62,7 +61,7 @@ func awaitsRecording(status *wire.CameraStatus) bool {
 	case status.State != wire.CameraStreaming:
 		return false
 	case status.RecordState == wire.CameraDown:
-		return status.RecordRestarts < maxFailures && !strings.HasPrefix(status.RecordTrouble, video.CauseLogin)
+		return status.RecordRestarts < maxFailures && !strings.HasPrefix(status.RecordTrouble, wire.CauseLogin)
 	}
 	return status.RecordState == wire.CameraConnecting
 }

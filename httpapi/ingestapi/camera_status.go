@@ -8,9 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/httpapi/control"
 	"github.com/framedb/framedb/httpapi/web"
-	"github.com/framedb/framedb/internal/cameras/video"
 	"github.com/framedb/framedb/internal/lib/retry"
 	"github.com/framedb/framedb/internal/memory/metadata"
 	"github.com/framedb/framedb/raftstore/state"
@@ -69,7 +67,7 @@ func describeCamera(v *state.View, row *wire.Ingestion, report agentReport) wire
 		camera.Status, camera.Trouble = *in.Camera, in.Trouble
 		camera.Trouble = cmp.Or(camera.Trouble, recordTrouble(&camera))
 	} else if report.err != nil {
-		camera.Status.State, camera.Status.Cause = wire.CameraDown, control.CauseNoAgent
+		camera.Status.State, camera.Status.Cause = wire.CameraDown, wire.CauseNoAgent
 		camera.Trouble = report.err.Error()
 	}
 	return camera
@@ -123,7 +121,7 @@ func (r *cameraChange) awaitPicture(row *wire.Ingestion) wire.Camera {
 	for {
 		camera := r.observe(row)
 		status := &camera.Status
-		failed := status.State == wire.CameraDown && (status.Cause == video.CauseLogin || status.Restarts >= maxFailures)
+		failed := status.State == wire.CameraDown && (status.Cause == wire.CauseLogin || status.Restarts >= maxFailures)
 		if status.State == wire.CameraStreaming || failed || !retry.Sleep(r.waiting, pollInterval) {
 			return camera
 		}

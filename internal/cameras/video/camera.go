@@ -138,7 +138,7 @@ func (c *Camera) Run(ctx context.Context) {
 			backoff.Reset()
 		}
 		pause := min(backoff.NextBackOff(), 5*time.Second)
-		if failure.Cause == CauseLogin {
+		if failure.Cause == wire.CauseLogin {
 			pause = loginPause
 		}
 		if !retry.Sleep(ctx, pause) {

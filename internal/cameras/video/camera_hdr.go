@@ -7,6 +7,8 @@ import (
 	"os"
 	"strings"
 	"sync"
+
+	"github.com/framedb/framedb/client/wire"
 )
 
 // otherTransfer ends a connection whose video turns out to be HDR, or to be so no longer. It is
@@ -35,7 +37,7 @@ func (c *Camera) watchTransfer(watching *sync.WaitGroup, stop context.CancelCaus
 
 // giveUpToneMapping prefers pale frames to none, and says so in the failure.
 func (c *Camera) giveUpToneMapping(f *Failure) {
-	if f.Cause == CauseTooSlow && c.transfer != "" {
+	if f.Cause == wire.CauseTooSlow && c.transfer != "" {
 		c.transfer, c.tooSlowForHDR = "", true
 		f.Detail = "its HDR video is no longer tone-mapped, so the colors are pale: give smaller sizes or a lower rate"
 	}

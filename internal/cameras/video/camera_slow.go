@@ -7,10 +7,11 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/lib/retry"
 )
 
-// SlowRemedy says what to do about CauseTooSlow.
+// SlowRemedy says what to do about wire.CauseTooSlow.
 const SlowRemedy = "use the camera's substream, fewer sizes or a lower rate, or give the agent more processor time"
 
 const (
@@ -57,7 +58,7 @@ type relief struct {
 }
 
 // errTooSlow ends a connection whose ffmpeg cannot keep up.
-var errTooSlow = errors.New(CauseTooSlow)
+var errTooSlow = errors.New(wire.CauseTooSlow)
 
 // decoding returns the options of the next connection.
 func (c *Camera) decoding() Options {
@@ -112,7 +113,7 @@ func (c *Camera) supervise(ctx context.Context, conn *connection) error {
 
 // relieve makes the next connection cheaper, after one that was too slow.
 func (c *Camera) relieve() *Failure {
-	failure := &Failure{CauseTooSlow, SlowRemedy}
+	failure := &Failure{wire.CauseTooSlow, SlowRemedy}
 	width, height := dimensions(c.size)
 
 	switch r := &c.relief; {

@@ -87,8 +87,8 @@ func TestCameraThatNeverCatchesUpDecodesKeyframesForAWhile(t *testing.T) {
 
 	// No frame of the first connection can have a true time.
 	f := w.await("")
-	if f.Effort != DecodeKeyframes || w.failure == nil || w.failure.Cause != CauseTooSlow {
-		t.Fatalf("got a frame with the effort %d after %v, want a keyframe after %q", f.Effort, w.failure, CauseTooSlow)
+	if f.Effort != DecodeKeyframes || w.failure == nil || w.failure.Cause != wire.CauseTooSlow {
+		t.Fatalf("got a frame with the effort %d after %v, want a keyframe after %q", f.Effort, w.failure, wire.CauseTooSlow)
 	}
 	for f.Missed == 0 || f.Late {
 		f = w.await("")

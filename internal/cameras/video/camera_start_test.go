@@ -41,8 +41,8 @@ func TestCameraNamesOldFFmpegAndUsesItsReplacement(t *testing.T) {
 	w := watch(t, server.URL(), "", Camera{Options: Options{FFmpeg: program, Pixels: wire.PixelsBGR24, DirectRead: true}})
 
 	first := <-w.events
-	if failure, failed := first.(*Failure); !failed || failure.Cause != CauseBadFFmpeg {
-		t.Fatalf("got %v first, want %q", first, CauseBadFFmpeg)
+	if failure, failed := first.(*Failure); !failed || failure.Cause != wire.CauseBadFFmpeg {
+		t.Fatalf("got %v first, want %q", first, wire.CauseBadFFmpeg)
 	}
 
 	installed, err := exec.LookPath("ffmpeg")
@@ -66,7 +66,7 @@ func TestCameraNamesOldFFmpegAndUsesItsReplacement(t *testing.T) {
 func TestCameraWithRecordOnlyRefusesOldFFmpeg(t *testing.T) {
 	program := wrapperScript(t, `case "$*" in *-version) echo ffmpeg version 4.4.2;; *) : > "$0.connected";; esac`)
 	server := videotest.NewCamera(t, videotest.Spec{}, "")
-	watch(t, server.URL(), "", Camera{RecordOnly: true, Options: Options{FFmpeg: program}}).await(CauseBadFFmpeg)
+	watch(t, server.URL(), "", Camera{RecordOnly: true, Options: Options{FFmpeg: program}}).await(wire.CauseBadFFmpeg)
 
 	if _, err := os.Stat(program + ".connected"); err == nil {
 		t.Error("got a connection by an old ffmpeg, want none")

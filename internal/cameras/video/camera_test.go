@@ -109,11 +109,11 @@ func TestCameraResumesAfterEachFailure(t *testing.T) {
 	w := watch(t, server.URL()+"?token=s3cret", login, Camera{pictureTimeout: 4 * time.Second})
 	w.await("")
 	server.Frozen.Store(true)
-	w.await(CauseNoPictures)
+	w.await(wire.CauseNoPictures)
 	server.Frozen.Store(false)
 	w.await("")
 	server.Stop()
-	w.await(CauseUnreachable)
+	w.await(wire.CauseUnreachable)
 	server.Reboot(videotest.Spec{Width: 256, Height: 144, First: 5000})
 	if f := w.await(""); w.picture(f, 0).Size != "256x144" || w.number(f, 0) < 5000 {
 		t.Errorf("after the reboot: picture %d in %s", w.number(f, 0), f.Pictures[0].Size)
@@ -127,7 +127,7 @@ func TestCameraRestartsAfterClockJump(t *testing.T) {
 	w := watch(t, server.URL(), "", Camera{Options: Options{FPS: 5}})
 	w.await("")
 	server.Ahead.Store(600)
-	w.await(CauseClockJump)
+	w.await(wire.CauseClockJump)
 	if f := w.await(""); f.Time.After(time.Now()) {
 		t.Errorf("a frame has the time %v", f.Time)
 	}
@@ -173,11 +173,11 @@ func TestCameraErrorsNameRemedy(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
 	server := videotest.NewCamera(t, videotest.Spec{Frames: 25}, login)
-	watch(t, server.URL(), "admin:s3cret-wrong", Camera{}).fails(CauseLogin, "check the user")
-	watch(t, server.URL(), login, Camera{Options: Options{HWAccel: "absent"}}).fails(CauseBadFFmpeg, "no device for absent")
+	watch(t, server.URL(), "admin:s3cret-wrong", Camera{}).fails(wire.CauseLogin, "check the user")
+	watch(t, server.URL(), login, Camera{Options: Options{HWAccel: "absent"}}).fails(wire.CauseBadFFmpeg, "no device for absent")
 	sha256 := videotest.NewCameraWith(t, videotest.Quirks{SHA256: true}, videotest.Spec{Frames: 1}, login)
-	watch(t, sha256.URL(), login, Camera{}).fails(CauseLogin, "SHA-256 digest")
-	watch(t, server.URL(), login, Camera{Options: Options{FFmpeg: filepath.Join(t.TempDir(), "absent")}}).await(CauseNoFFmpeg)
+	watch(t, sha256.URL(), login, Camera{}).fails(wire.CauseLogin, "SHA-256 digest")
+	watch(t, server.URL(), login, Camera{Options: Options{FFmpeg: filepath.Join(t.TempDir(), "absent")}}).await(wire.CauseNoFFmpeg)
 }
 
 func TestClockClassifiesDelays(t *testing.T) {
@@ -186,7 +186,7 @@ func TestClockClassifiesDelays(t *testing.T) {
 		cause string
 	}{
 		"a slow clock":     {func(pts time.Duration) time.Duration { return pts / 200 }, ""},
-		"a jump":           {func(pts time.Duration) time.Duration { return -min(pts/time.Minute, 1) * 6 * time.Second }, CauseClockJump},
+		"a jump":           {func(pts time.Duration) time.Duration { return -min(pts/time.Minute, 1) * 6 * time.Second }, wire.CauseClockJump},
 		"a pause of 8 s":   {func(pts time.Duration) time.Duration { return max(0, 8*time.Second-(pts+time.Second*30)%time.Minute) }, ""},
 		"a burst at first": {func(pts time.Duration) time.Duration { return max(0, 8*time.Second-pts) - 8*time.Second }, ""},
 	} {
@@ -360,8 +360,8 @@ func TestCameraWithHDRIsToneMapped(t *testing.T) {
 }
 
 func TestCameraGivesUpToneMappingThatIsTooSlow(t *testing.T) {
-	c, slow := Camera{transfer: transferPQ}, &Failure{Cause: CauseTooSlow}
-	if c.giveUpToneMapping(&Failure{Cause: CauseUnreachable}); c.transfer == "" {
+	c, slow := Camera{transfer: transferPQ}, &Failure{Cause: wire.CauseTooSlow}
+	if c.giveUpToneMapping(&Failure{Cause: wire.CauseUnreachable}); c.transfer == "" {
 		t.Error("another failure has ended tone mapping")
 	}
 	if c.giveUpToneMapping(slow); c.transfer != "" || !c.tooSlowForHDR || !strings.Contains(slow.Detail, "HDR") {

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"regexp"
 	"time"
+
+	"github.com/framedb/framedb/client/wire"
 )
 
 // WatchedRecording is a Recording that wants to know if ffmpeg cannot write it.
@@ -33,7 +35,7 @@ func (conn *connection) isUnwritable() bool {
 }
 
 // errUnwritable ends a connection whose recording has failed. From version 6 on, ffmpeg may go on without it.
-var errUnwritable = errors.New(CauseRecording)
+var errUnwritable = errors.New(wire.CauseRecording)
 
 // recordingPause keeps a recording that fails again and again from taking the frames with it.
 type recordingPause struct {
@@ -83,5 +85,5 @@ func (c *Camera) failRecording(p *process, recording Recording, lasted time.Dura
 	if !c.RecordOnly {
 		c.pause.fail(lasted, c.patience)
 	}
-	return &Failure{CauseRecording, reason}
+	return &Failure{wire.CauseRecording, reason}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/internal/test/testkit/videotest"
 )
@@ -36,8 +37,8 @@ func TestCameraDeliversFramesWhileRecordingCannotBeWritten(t *testing.T) {
 			times.retryAfter, times.maxRetryAfter = time.Hour, time.Hour
 			w := watch(t, server.URL(), "", Camera{patience: times, Record: func() Recording { return broken }})
 
-			w.await(CauseRecording)
-			w.await(CauseRecording)
+			w.await(wire.CauseRecording)
+			w.await(wire.CauseRecording)
 			w.await("")
 			if got := broken.failures.Load(); got != 2 {
 				t.Errorf("got %d failed recordings, want 2 and then a pause", got)

@@ -3,6 +3,8 @@ package video
 import (
 	"slices"
 	"time"
+
+	"github.com/framedb/framedb/client/wire"
 )
 
 const (
@@ -102,7 +104,7 @@ func (c *clock) checkStray(arrival, pts time.Duration) (isStray bool, err error)
 
 	c.strays++
 	if c.strays >= confirmations && (ahead > maxSkew || back > strayBy) {
-		return true, &Failure{Cause: CauseClockJump}
+		return true, &Failure{Cause: wire.CauseClockJump}
 	}
 	return c.strays < confirmations, nil
 }

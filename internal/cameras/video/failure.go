@@ -9,30 +9,17 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
+
+	"github.com/framedb/framedb/client/wire"
 )
 
-// The causes of a Failure.
-const (
-	CauseUnreachable = "unreachable"
-	CauseCertificate = "its certificate is not trusted"
-	CauseLogin       = "login refused"
-	CauseUnsupported = "not supported"
-	CauseNoPictures  = "no pictures"
-	CauseTooSlow     = "decoding is too slow"
-	CauseClockJump   = "its clock jumped"
-	CauseResolution  = "its resolution has changed"
-	CauseRecording   = "its recording cannot be written"
-	CauseNoFFmpeg    = "ffmpeg is not installed"
-	CauseBadFFmpeg   = "ffmpeg cannot be used"
-)
-
-// Failure is why a connection to a camera ended. It has no secrets.
+// Failure is why a connection to a camera ended. It has no secrets. Cause is one such as wire.CauseLogin.
 type Failure struct{ Cause, Detail string }
 
 func (f *Failure) Error() string { return strings.TrimSuffix(f.Cause+": "+f.Detail, ": ") }
 
 func unsupported(format string, args ...any) *Failure {
-	return &Failure{CauseUnsupported, fmt.Sprintf(format, args...)}
+	return &Failure{wire.CauseUnsupported, fmt.Sprintf(format, args...)}
 }
 
 // UnrecordableJPEG explains why a camera is not recorded.
@@ -57,34 +44,34 @@ func failureOf(err error) *Failure {
 	}
 	switch e, isNetwork := errors.AsType[*net.OpError](err); {
 	case errors.Is(err, ErrNoFFmpeg):
-		return &Failure{CauseNoFFmpeg, "install version 5.1 or later, or name it in the agent's setting ffmpeg"}
+		return &Failure{wire.CauseNoFFmpeg, "install version 5.1 or later, or name it in the agent's setting ffmpeg"}
 	case errors.Is(err, ErrOldFFmpeg) || errors.Is(err, ErrNoAccelerator):
-		return &Failure{CauseBadFFmpeg, err.Error()}
+		return &Failure{wire.CauseBadFFmpeg, err.Error()}
 	case isNetwork && e.Op == "dial":
-		return &Failure{CauseUnreachable, err.Error()}
+		return &Failure{wire.CauseUnreachable, err.Error()}
 	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
-		return &Failure{CauseNoPictures, "the camera ended the stream"}
+		return &Failure{wire.CauseNoPictures, "the camera ended the stream"}
 	}
-	return &Failure{CauseNoPictures, err.Error()}
+	return &Failure{wire.CauseNoPictures, err.Error()}
 }
 
 // failureOfFFmpeg finds the cause of an end in ffmpeg's last messages, or else in its error.
 func failureOfFFmpeg(p *process, in *feed, err error) *Failure {
 	switch messages := p.lastMessages(); {
 	case p.log.matches(loginRefused):
-		return &Failure{CauseLogin, cmp.Or(in.loginHint, checkLogin)}
+		return &Failure{wire.CauseLogin, cmp.Or(in.loginHint, checkLogin)}
 	case p.log.matches(unreachable):
-		return &Failure{CauseUnreachable, messages}
+		return &Failure{wire.CauseUnreachable, messages}
 	case p.log.matches(noVideo):
 		return unsupported("the camera's stream has no video track")
 	case p.log.hasWorked && closedByPeer.MatchString(messages): // the process has ended
 		return failureOf(io.EOF)
 	case in.closedHint != "" && closedByPeer.MatchString(messages):
-		return &Failure{CauseNoPictures, in.closedHint}
+		return &Failure{wire.CauseNoPictures, in.closedHint}
 	case in.formatHint != "":
 		return unsupported("%s", in.formatHint)
 	case messages != "":
-		return &Failure{CauseNoPictures, messages}
+		return &Failure{wire.CauseNoPictures, messages}
 	}
 	return failureOf(err)
 }

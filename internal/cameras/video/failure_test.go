@@ -4,6 +4,8 @@ import (
 	"io"
 	"strings"
 	"testing"
+
+	"github.com/framedb/framedb/client/wire"
 )
 
 func TestFailureQuotesNoErrorThatCameraHasSurvived(t *testing.T) {
@@ -45,5 +47,5 @@ func TestFailureOfRTMPWithoutReasonNamesPassword(t *testing.T) {
 		}
 	}()
 
-	watch(t, "rtmp://"+l.Addr().String()+"/live/s3cret", "", Camera{}).fails(CauseNoPictures, "the password")
+	watch(t, "rtmp://"+l.Addr().String()+"/live/s3cret", "", Camera{}).fails(wire.CauseNoPictures, "the password")
 }

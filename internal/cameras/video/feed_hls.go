@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/lib/retry"
 )
 
@@ -123,9 +124,9 @@ func openPlaylist(web *webClient, body *webBody) (*feed, error) {
 	case err != nil:
 		return nil, err
 	case p.ended:
-		return nil, &Failure{CauseNoPictures, "the playlist has ended"}
+		return nil, &Failure{wire.CauseNoPictures, "the playlist has ended"}
 	case len(p.segments) == 0:
-		return nil, &Failure{CauseNoPictures, "the playlist has no segments"}
+		return nil, &Failure{wire.CauseNoPictures, "the playlist has no segments"}
 	}
 	kind := contentTS
 	if p.header != nil {

@@ -183,7 +183,7 @@ func (w *webClient) RoundTrip(req *http.Request) (*http.Response, error) {
 	w.challenge, _ = digest.FindChallenge(response.Header) // nil if there is none that it knows
 	if w.basic, w.uses = asked == "" || strings.Contains(strings.ToLower(asked), "basic"), 0; w.challenge == nil && !w.basic {
 		method, _, _ := strings.Cut(asked, " ")
-		return nil, &Failure{CauseLogin, fmt.Sprintf("the camera asks for a login of the kind %.20q that is not supported: select Basic, or Digest with MD5 or SHA-256, in its settings", method)}
+		return nil, &Failure{wire.CauseLogin, fmt.Sprintf("the camera asks for a login of the kind %.20q that is not supported: select Basic, or Digest with MD5 or SHA-256, in its settings", method)}
 	}
 	return w.send(req)
 }
@@ -194,7 +194,7 @@ func (w *webClient) send(req *http.Request) (*http.Response, error) {
 		w.uses++
 		answer, err := digest.Digest(w.challenge, digest.Options{Method: req.Method, URI: req.URL.RequestURI(), Count: w.uses, Username: user, Password: password})
 		if err != nil {
-			return nil, &Failure{CauseLogin, err.Error()}
+			return nil, &Failure{wire.CauseLogin, err.Error()}
 		}
 		req.Header.Set("Authorization", answer.String())
 	} else if w.basic {
@@ -222,9 +222,9 @@ func (w *webClient) get(u *url.URL) (*webBody, error) {
 	}
 	if code := response.StatusCode; code/100 != 2 {
 		if response.Body.Close(); code == http.StatusUnauthorized || code == http.StatusForbidden {
-			return nil, &Failure{CauseLogin, checkLogin}
+			return nil, &Failure{wire.CauseLogin, checkLogin}
 		}
-		return nil, &Failure{CauseNoPictures, fmt.Sprintf("the camera answered %d %s: check the path", code, http.StatusText(code))}
+		return nil, &Failure{wire.CauseNoPictures, fmt.Sprintf("the camera answered %d %s: check the path", code, http.StatusText(code))}
 	}
 	isMultipart := strings.HasPrefix(strings.ToLower(response.Header.Get("Content-Type")), "multipart/")
 	return &webBody{bufio.NewReaderSize(response.Body, 64<<10), response.Body.Close, response.Request.URL, isMultipart}, nil

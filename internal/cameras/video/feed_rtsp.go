@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/icholy/digest"
+
+	"github.com/framedb/framedb/client/wire"
 )
 
 // digestAlgorithm finds the algorithm in a challenge.
@@ -39,7 +41,7 @@ func (c *Camera) describe(ctx context.Context, in *feed) error {
 	for range 1 + maxRedirects {
 		conn, err := c.dial(ctx, at)
 		if err != nil {
-			if _, unresolved := errors.AsType[*net.DNSError](err); !unresolved && failureOf(err).Cause == CauseUnreachable {
+			if _, unresolved := errors.AsType[*net.DNSError](err); !unresolved && failureOf(err).Cause == wire.CauseUnreachable {
 				return err
 			}
 			return nil

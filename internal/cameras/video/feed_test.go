@@ -27,6 +27,7 @@ import (
 
 	"github.com/icholy/digest"
 
+	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/internal/test/testkit/videotest"
 )
@@ -248,9 +249,9 @@ func TestCameraCertificateIsVerifiedUnlessInsecure(t *testing.T) {
 			user := map[string]string{"rtsps": login}[name]
 			address, ca := behindTLS(t, server(t))
 			t.Run("another", func(t *testing.T) {
-				watch(t, address, user, Camera{Trust: Trust{CA: "none"}}).fails(CauseCertificate, "unknown authority")
+				watch(t, address, user, Camera{Trust: Trust{CA: "none"}}).fails(wire.CauseCertificate, "unknown authority")
 			})
-			t.Run("default", func(t *testing.T) { watch(t, address, user, Camera{}).fails(CauseCertificate, "--ca-file") })
+			t.Run("default", func(t *testing.T) { watch(t, address, user, Camera{}).fails(wire.CauseCertificate, "--ca-file") })
 			t.Run("its own", func(t *testing.T) { watch(t, address, user, Camera{Trust: Trust{CA: ca}}).await("") })
 			address, _ = behindTLS(t, server(t))
 			watch(t, address, user, Camera{Trust: Trust{Insecure: true}}).await("")
@@ -299,7 +300,7 @@ func TestCameraReadsJPEGs(t *testing.T) {
 			}
 		})
 	}
-	watch(t, plain, "admin:s3cret-wrong", Camera{}).await(CauseLogin)
+	watch(t, plain, "admin:s3cret-wrong", Camera{}).await(wire.CauseLogin)
 }
 
 func TestCameraLogsInWithDigestOverHTTP(t *testing.T) {
@@ -403,20 +404,20 @@ func TestCameraSaysWhatItRefuses(t *testing.T) {
 		{url: web + "/page", detail: "sends a web page: give the URL of JPEG, MJPEG, FLV"},
 		{url: web + "/page", detail: "sends a web page: give the URL of FLV, MPEG-TS or HLS", camera: Camera{RecordOnly: true}},
 		{url: web + "/endless", detail: "without the end of a JPEG"},
-		{url: web + "/stalled", cause: CauseNoPictures, detail: "no whole picture", camera: Camera{pictureTimeout: 200 * time.Millisecond}},
+		{url: web + "/stalled", cause: wire.CauseNoPictures, detail: "no whole picture", camera: Camera{pictureTimeout: 200 * time.Millisecond}},
 		{url: web + "/picture", detail: "leave out --record-only", camera: Camera{RecordOnly: true}},
-		{url: web + "/ntlm", cause: CauseLogin, detail: "NTLM"},
-		{url: web + "/s3cret", cause: CauseNoPictures, detail: "404 Not Found"},
+		{url: web + "/ntlm", cause: wire.CauseLogin, detail: "NTLM"},
+		{url: web + "/s3cret", cause: wire.CauseNoPictures, detail: "404 Not Found"},
 		{url: rtsp("RTSP/1.0 302 Moved\r\nCSeq: 1\r\nLocation: rtsp" + other[4:] + "\r\n\r\n"), detail: "redirects to rtsp://localhost:"},
 		{url: basic, detail: "redirects to rtsp://localhost:"},
 		{url: digested, detail: "redirects to rtsp://localhost:"},
 		{url: rtsp("RTSP/1.0 302 Moved\r\nCSeq: 1\r\nLocation: /again\r\n\r\n"), detail: "more than 5 times"},
 		{url: rtsp("HTTP/1.1 400 Bad Request\r\n\r\n"), detail: "does not speak RTSP"},
-		{url: rtsp("RTSP/1.0 404 Not Found\r\nCSeq: 1\r\n\r\n"), cause: CauseNoPictures, detail: "OPTIONS failed: 404"},
+		{url: rtsp("RTSP/1.0 404 Not Found\r\nCSeq: 1\r\n\r\n"), cause: wire.CauseNoPictures, detail: "OPTIONS failed: 404"},
 	} {
 		c.camera.checked = true
 		t.Run(c.detail, func(t *testing.T) {
-			watch(t, c.url, login, c.camera).fails(cmp.Or(c.cause, CauseUnsupported), c.detail)
+			watch(t, c.url, login, c.camera).fails(cmp.Or(c.cause, wire.CauseUnsupported), c.detail)
 		})
 	}
 	if visits.Load() > 0 {
@@ -466,7 +467,7 @@ func TestHTTPCameraIsAdmittedOnceItAnswers(t *testing.T) {
 	t.Cleanup(server.Close)
 
 	var isAdmitted atomic.Bool
-	watch(t, server.URL, "", Camera{RecordOnly: true, Admitted: func() { isAdmitted.Store(true) }}).await(CauseNoPictures)
+	watch(t, server.URL, "", Camera{RecordOnly: true, Admitted: func() { isAdmitted.Store(true) }}).await(wire.CauseNoPictures)
 	if !isAdmitted.Load() {
 		t.Error("got no call of Admitted, want one")
 	}

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/test/testkit/videotest"
 )
 
@@ -70,7 +71,7 @@ func (d respacedDir) Respace(time.Duration) { *d.count++ }
 func TestCameraGivesUpTimestampsThatKeepJumpingOrSlipping(t *testing.T) {
 	var c Camera
 	var respaced int
-	recording, jump := openRecording{respacedDir{count: &respaced}}, &Failure{Cause: CauseClockJump}
+	recording, jump := openRecording{respacedDir{count: &respaced}}, &Failure{Cause: wire.CauseClockJump}
 
 	for i, want := range []error{jump, errWrongStamps} {
 		if got := c.settleStamps(&packetClock{recording: recording, hasJumped: true}, jump); got != want || respaced > 0 {
@@ -98,5 +99,5 @@ func TestCameraThatIsOnlyRecordedSeesItsOwnTimestamps(t *testing.T) {
 	}
 
 	server.Ahead.Store(-600)
-	w.await(CauseClockJump)
+	w.await(wire.CauseClockJump)
 }

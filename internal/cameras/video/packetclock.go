@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/framedb/framedb/client/wire"
 )
 
 // packetClock relates the PTS of a connection to the local time by the arrival of its packets.
@@ -89,7 +91,7 @@ func (p *packetClock) read(lines *bufio.Reader, c clock) error {
 			isStray, hasJumped := jumps.check(&c, since, pts)
 			if hasJumped {
 				p.noteJump(jumps.believed < confirmations)
-				return &Failure{Cause: CauseClockJump}
+				return &Failure{Cause: wire.CauseClockJump}
 			}
 			if isStray {
 				continue

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/internal/test/testkit/videotest"
 )
@@ -35,7 +36,7 @@ func TestRecordingHasClockWithoutDecodedFrames(t *testing.T) {
 			c.Record = func() Recording { return recording }
 			url := serve(t, func(w http.ResponseWriter, _ *http.Request) { w.Write(data) })
 
-			watch(t, url, "", c).await(CauseNoPictures)
+			watch(t, url, "", c).await(wire.CauseNoPictures)
 			if got := recording.ticks.Load(); got <= 0 || got > 19*3600 || got%3600 != 0 {
 				t.Errorf("got a time for the PTS %d, want one for a frame of the video", got)
 			}

@@ -38,5 +38,5 @@ func (d *pipeline) checkResolution(f *Frame) error {
 	if f.mark.size == "" || f.mark.size == d.size {
 		return nil
 	}
-	return &Failure{CauseResolution, fmt.Sprintf("from %s to %s", d.size, f.mark.size)}
+	return &Failure{wire.CauseResolution, fmt.Sprintf("from %s to %s", d.size, f.mark.size)}
 }

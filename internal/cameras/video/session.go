@@ -3,13 +3,13 @@ package video
 import (
 	"os/exec"
 	"time"
+
+	"github.com/framedb/framedb/client/wire"
 )
 
-// teardownTimeout is how long ffmpeg may take to end a session of RTSP.
-const teardownTimeout = 2 * time.Second
-
-// KilledWithin is the time after the end of its context by which an ffmpeg has exited or got SIGKILL.
-const KilledWithin = teardownTimeout/2 + teardownTimeout
+// teardownTimeout is how long ffmpeg may take to end a session of RTSP. Before that, it gets half
+// as long to open its input.
+const teardownTimeout = wire.CameraKilledWithin * 2 / 3
 
 // session is what ffmpeg has at an RTSP camera. Without a TEARDOWN, the camera may keep it for a
 // minute, and refuse another one meanwhile.

@@ -54,7 +54,7 @@ func (t Trust) verify(host string, chain []*x509.Certificate) error {
 	}
 
 	if _, err := chain[0].Verify(options); err != nil {
-		return &Failure{CauseCertificate, err.Error() + "; " + trustRemedy}
+		return &Failure{wire.CauseCertificate, err.Error() + "; " + trustRemedy}
 	}
 	return nil
 }

@@ -3,6 +3,8 @@ package video
 import (
 	"sync"
 	"time"
+
+	"github.com/framedb/framedb/client/wire"
 )
 
 const (
@@ -66,5 +68,5 @@ func (w *watchdog) expire() {
 		w.timer.Reset(w.first)
 		return
 	}
-	w.end(&Failure{CauseNoPictures, "no whole picture came in time"})
+	w.end(&Failure{wire.CauseNoPictures, "no whole picture came in time"})
 }

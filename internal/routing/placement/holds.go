@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/cameras/video"
 	"github.com/framedb/framedb/internal/lib/retry"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -18,7 +17,7 @@ const (
 	// holdPoll is how often it looks whether it may start again.
 	holdPoll = 100 * time.Millisecond
 	// killedAfter is the time after the end of a camera's context by which its ffmpeg has got SIGKILL.
-	killedAfter = video.KilledWithin + time.Second
+	killedAfter = wire.CameraKilledWithin + time.Second
 )
 
 // Holds keeps the cameras of one node stopped while the leader moves them. Raft alone cannot do

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/cameras/video"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -167,11 +166,11 @@ func readings(v *state.View, status wire.IngestStatus, held map[wire.SourceID]bo
 
 		lane := lanes[laneKey{in.Source, "tag:" + string(m.NodeTag)}]
 		camera := reading{
-			Streaming: in.Camera.State == wire.CameraStreaming, LoginRefused: in.Camera.Cause == video.CauseLogin,
+			Streaming: in.Camera.State == wire.CameraStreaming, LoginRefused: in.Camera.Cause == wire.CauseLogin,
 			Held: held[in.Source], Trouble: cmp.Or(in.Camera.Cause, lane.Trouble, in.Trouble),
 			Decoded: in.Camera.Frames, Damaged: in.Camera.DecodeErrors, Stored: lane.Frames + in.Camera.Skipped,
 		}
-		camera.TooSlow = strings.HasPrefix(camera.Trouble, video.CauseTooSlow)
+		camera.TooSlow = strings.HasPrefix(camera.Trouble, wire.CauseTooSlow)
 		if row.Record != nil && row.Record.Only {
 			camera.Stored = camera.Decoded // it has no frames for a cluster
 		}

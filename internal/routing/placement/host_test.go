@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/cameras/video"
 	"github.com/framedb/framedb/internal/lib/retry"
 	"github.com/framedb/framedb/internal/test/testkit/storetest"
 	"github.com/framedb/framedb/raftstore/state"
@@ -16,7 +15,7 @@ import (
 
 // The plant makes up its readings. This test takes them from the status that an agent really has.
 func TestReportsMoveOnlyACameraThatItsNodeFails(t *testing.T) {
-	const tooSlow = video.CauseTooSlow + ", so old frames are dropped"
+	const tooSlow = wire.CauseTooSlow + ", so old frames are dropped"
 	streaming := func(frames, skipped int64) wire.CameraStatus {
 		return wire.CameraStatus{State: wire.CameraStreaming, Frames: frames, Skipped: skipped}
 	}
@@ -40,7 +39,7 @@ func TestReportsMoveOnlyACameraThatItsNodeFails(t *testing.T) {
 		"unreachable":                 {camera: wire.CameraStatus{State: wire.CameraDown, Cause: "unreachable"}, leaves: true},
 		"decoded too late":            {camera: streaming(5, 0), trouble: tooSlow},
 		"decoded late, and refused":   {camera: streaming(5, 0), trouble: tooSlow, lane: wire.IngestLane{Trouble: "full"}, leaves: true},
-		"reconnecting to decode less": {camera: wire.CameraStatus{State: wire.CameraDown, Cause: video.CauseTooSlow}},
+		"reconnecting to decode less": {camera: wire.CameraStatus{State: wire.CameraDown, Cause: wire.CauseTooSlow}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := newPlant(t, 3)
@@ -133,10 +132,10 @@ func TestHostReportsAndStopsWhileItsDiskHangs(t *testing.T) {
 		}
 
 		stop := request{Stop: &stopOrder{"c1-0", v.Index()}}
-		if _, err := call(stop, video.KilledWithin); err == nil {
+		if _, err := call(stop, wire.CameraKilledWithin); err == nil {
 			t.Error("got a confirmation while ffmpeg may still run, want an error")
 		}
-		if _, err := call(stop, stopTimeout-video.KilledWithin); err != nil {
+		if _, err := call(stop, stopTimeout-wire.CameraKilledWithin); err != nil {
 			t.Errorf("got %v, want a confirmation", err)
 		}
 	})

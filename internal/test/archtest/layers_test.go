@@ -35,7 +35,6 @@ var uncut = []string{
 	"actors/ingest/intake",
 	"actors/memory",
 	"httpapi/ingestapi",
-	"internal/routing/placement",
 
 	"httpapi/activity",
 	"httpapi/configapi",
