@@ -60,6 +60,8 @@ type Config struct {
 	Objects sweep.Objects
 	// Counts configures the maintenance of reference counts. Nil disables it.
 	Counts *memory.Counts
+	// Services run on each cluster that this node owns.
+	Services []memory.NewService
 	// Ingest returns the parent of the ingest actors; see intake.Intake.Actor. It may be nil.
 	Ingest func(ctx context.Context, jobs *sync.WaitGroup) actor.Actor
 	// Record is the job of the recorder actor. It runs until ctx ends, and may be nil.

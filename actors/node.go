@@ -139,8 +139,8 @@ func (n *node) cluster(kid *child, observer observer) actor.Producer {
 		Cluster: kid.Cluster, Namespace: n.a.cfg.Namespace,
 		Node: n.a.cfg.Node, Epoch: kid.epoch, Begin: n.mayStart(&kid.item), Lease: n.a.lease,
 		Store: n.a.cfg.Store, Driver: n.a.driverOf(&kid.item), Sentinels: n.a.sentinels, Objects: n.a.cfg.Objects, Counts: n.a.cfg.Counts,
-		SettleSocket: n.a.syncTagSocket,
-		Tags:         n.a.tags, Record: record, Observer: observer,
+		SettleSocket: n.a.syncTagSocket, Services: n.a.cfg.Services,
+		Tags: n.a.tags, Record: record, Observer: observer,
 		Logger: n.a.log, Timing: n.a.cfg.Timing, Outages: n.a.cfg.Outages,
 	}
 	return func() actor.Actor { return memory.New(cfg) }

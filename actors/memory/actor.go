@@ -13,7 +13,6 @@ import (
 	"github.com/framedb/framedb/actors/sweep"
 	"github.com/framedb/framedb/actors/task"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/cameras/groups"
 	"github.com/framedb/framedb/internal/lib/crashlog"
 )
 
@@ -21,6 +20,7 @@ import (
 // kept in the Record.
 type Instance struct {
 	cfg       Config
+	services  []Service
 	loop      *round.Loop[observedServers]
 	watch     *actor.PID
 	publisher *actor.PID
@@ -28,8 +28,13 @@ type Instance struct {
 
 // New returns the actor. Its first round begins when it receives actor.Started.
 func New(cfg Config) *Instance {
-	w := worker{cfg: cfg, now: time.Now}
-	return &Instance{cfg: cfg, loop: round.New(round.Config[observedServers]{
+	var services []Service
+	for _, newService := range cfg.Services {
+		services = append(services, newService(cfg.Cluster))
+	}
+
+	w := worker{cfg: cfg, now: time.Now, services: services}
+	return &Instance{cfg: cfg, services: services, loop: round.New(round.Config[observedServers]{
 		Context: cfg.Context, Jobs: cfg.Jobs, Begin: cfg.Begin, What: fmt.Sprintf("cluster %q", cfg.Cluster), Record: cfg.Record.Record,
 		Pauses: cfg.Timing.Pauses(), Observe: cfg.Observer.Round, Logger: cfg.Logger,
 		Do: func(ctx context.Context) (observedServers, round.Outcome) {
@@ -63,9 +68,10 @@ func (i *Instance) spawn(c actor.Context) {
 		})
 	}
 	if i.cfg.Counts != nil {
-		sources := new(groups.SourceTracker)
 		task.Spawn(c, crashlog.Counter, func() actor.Actor { return newCounter(i.cfg) })
-		task.Spawn(c, crashlog.Keeper, func() actor.Actor { return newKeeper(i.cfg, sources) })
+	}
+	for _, s := range i.services {
+		task.Spawn(c, s.Part, func() actor.Actor { return &serviceActor{cfg: i.cfg, work: s.Run} })
 	}
 }
 

@@ -78,6 +78,7 @@ type Config struct {
 	Sentinels *sentinel.Client
 	Objects   sweep.Objects // nil: nothing is swept
 	Counts    *Counts       // nil: reference counts are left alone
+	Services  []NewService
 	Tags      Tags
 	Record    *Record
 	Observer  Observer

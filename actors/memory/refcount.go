@@ -19,13 +19,11 @@ type Counts struct {
 	// nil.
 	Registerer prometheus.Registerer
 	Counters   *refcount.Counters // see refcount.Config
-	// SumGroupMetrics is groups.Keeper.SumMetrics.
-	SumGroupMetrics bool
 }
 
 // newCounter returns the actor that maintains a cluster's reference counts.
-func newCounter(cfg Config) *service {
-	return &service{cfg: cfg, work: func(ctx context.Context, cluster *frames.Cluster) error {
+func newCounter(cfg Config) *serviceActor {
+	return &serviceActor{cfg: cfg, work: func(ctx context.Context, cluster *frames.Cluster) error {
 		rules := sweepRules{cluster: cfg.Cluster}
 		return refcount.New(refcount.Config{
 			Cluster: cfg.Cluster, Frames: cluster, Sweeper: frames.NewSweeper(cluster, cfg.Counts.Sweep),

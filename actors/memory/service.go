@@ -9,6 +9,7 @@ import (
 	"github.com/framedb/framedb/actors/task"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/lib/crashlog"
 	"github.com/framedb/framedb/internal/lib/retry"
 	"github.com/framedb/framedb/internal/memory/clusterpool"
 	"github.com/framedb/framedb/raftstore/state"
@@ -23,10 +24,25 @@ const (
 	serviceRetry = time.Second
 )
 
-// service is an actor that works on the cluster's data over connections of its own: the
-// counter or the keeper. It works until this node loses the cluster or the cluster's
-// removal begins.
-type service struct {
+// Service is further work on the data of one cluster. A child of the cluster's actor runs it.
+// All fields are required.
+type Service struct {
+	// Part names that child, and its crashes.
+	Part crashlog.Part
+	// Run works until ctx ends. After an error or a panic it is called again.
+	Run func(ctx context.Context, cluster *frames.Cluster) error
+	// Events returns the letters that the service now needs in notify-keyspace-events, or "".
+	// Each round calls it, also while Run runs.
+	Events func(*state.View) string
+}
+
+// NewService returns a cluster's Service. It is called each time the cluster's actor starts.
+type NewService func(wire.ClusterName) Service
+
+// serviceActor works on the cluster's data over connections of its own, as the
+// counter or for a Service. It works until this node loses the cluster or the
+// cluster's removal begins.
+type serviceActor struct {
 	cfg Config
 	// work runs until ctx ends. After an error it is called again.
 	work func(ctx context.Context, cluster *frames.Cluster) error
@@ -34,7 +50,7 @@ type service struct {
 }
 
 // Receive never blocks: the work runs in a job.
-func (s *service) Receive(c actor.Context) {
+func (s *serviceActor) Receive(c actor.Context) {
 	s.jobs.Receive(c)
 	if _, starts := c.Message().(*actor.Started); starts {
 		s.jobs = task.Start(s.cfg.Context, c, s.cfg.Jobs)
@@ -42,7 +58,7 @@ func (s *service) Receive(c actor.Context) {
 	}
 }
 
-func (s *service) run(ctx context.Context) {
+func (s *serviceActor) run(ctx context.Context) {
 	pool := clusterpool.New(frames.Config{
 		Password: s.cfg.Driver.Password(), Sentinels: s.cfg.Sentinels, PoolSize: servicePool, Logger: s.cfg.Logger,
 	}, nil)
@@ -67,7 +83,7 @@ func (s *service) run(ctx context.Context) {
 
 // followMembers passes changes of the members to the client until ctx ends or the cluster is
 // being removed.
-func (s *service) followMembers(ctx context.Context, pool *clusterpool.Pool) {
+func (s *serviceActor) followMembers(ctx context.Context, pool *clusterpool.Pool) {
 	for {
 		view := s.cfg.Store.View()
 		if s.client(pool, view) == nil || view.Changed(ctx) != nil {
@@ -77,7 +93,7 @@ func (s *service) followMembers(ctx context.Context, pool *clusterpool.Pool) {
 }
 
 // client returns the cluster's client, or nil if the cluster is being removed.
-func (s *service) client(pool *clusterpool.Pool, view *state.View) *frames.Cluster {
+func (s *serviceActor) client(pool *clusterpool.Pool, view *state.View) *frames.Cluster {
 	if row, found := view.Cluster(s.cfg.Cluster); !found || row.Status.Phase == wire.PhaseRemoving {
 		return nil
 	}

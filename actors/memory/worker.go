@@ -11,7 +11,6 @@ import (
 
 	"github.com/framedb/framedb/actors/round"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/cameras/groups"
 	"github.com/framedb/framedb/internal/memory/sentinel"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -22,9 +21,9 @@ const storeTimeout = 10 * time.Second
 
 // worker runs rounds. State that must survive a restart is in cfg.Record.
 type worker struct {
-	cfg     Config
-	now     func() time.Time
-	grouped groups.SourceTracker
+	cfg      Config
+	now      func() time.Time
+	services []Service
 }
 
 // result is the outcome of one round.
@@ -129,8 +128,10 @@ func (w *worker) input() (Input, bool) {
 		Serves:      w.cfg.Tags.Serves(row.NodeTag, row.Name),
 		sharedStamp: w.cfg.Record.stamper.shared,
 	}
-	if len(w.grouped.Read(view, w.cfg.Cluster)) > 0 {
-		withEvents(&in.Cluster.ClusterSpec)
+	for _, s := range w.services {
+		if letters := s.Events(view); letters != "" {
+			withEvents(&in.Cluster.ClusterSpec, letters)
+		}
 	}
 	if master, ok := view.Instance(row.Status.Master); ok && len(row.Placement) > 0 {
 		_, registered := view.Node(master.Node)
