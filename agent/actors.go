@@ -23,7 +23,7 @@ func startActors(_ context.Context, a *agent) error {
 			Driver: a.storage, External: external.New(), InPod: a.inPod.storageDriver(), Database: database{a.space, &a.repairs}, Backups: a.backups,
 		},
 		Objects: newSweeper(a), Counts: &memory.Counts{Registerer: a.metrics, Counters: a.counters}, Ingest: a.ingest.intake.Actor, Record: a.record, Move: a.mover.Run,
-		Services: []memory.NewService{a.groupKeeper},
+		Services: []memory.NewService{groupKeeper(a)},
 		Leader:   a.isLeader, Alive: a.alive, Answers: a.responds,
 		MayTakeOver: a.store.MayTakeOver,
 		Logger:      a.log, Registerer: a.metrics, Crashes: a.crashes, Timing: config.ExtraOf(&a.cfg).Timing,

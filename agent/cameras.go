@@ -11,27 +11,29 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// groupKeeper returns the service that maintains a cluster's consumer groups.
-func (a *agent) groupKeeper(name wire.ClusterName) memory.Service {
-	// The trackers outlive the keeper's restarts, because they remember when each source got its
-	// groups or moved away.
-	var ofKeeper, ofRounds groups.SourceTracker
+// groupKeeper is the service that maintains a cluster's consumer groups.
+func groupKeeper(a *agent) memory.NewService {
+	return func(name wire.ClusterName) memory.Service {
+		// The trackers outlive the keeper's restarts, because they remember when each source got
+		// its groups or moved away.
+		var ofKeeper, ofRounds groups.SourceTracker
 
-	return memory.Service{
-		Part: crashlog.Keeper,
-		Run: func(ctx context.Context, cluster *frames.Cluster) error {
-			keeper := groups.Keeper{
-				Cluster: cluster, Sources: func() groups.Sources { return ofKeeper.Read(a.store.View(), name) },
-				Store: a.store, SumMetrics: a.cfg.SumGroupMetrics, Logger: a.log, Registerer: a.metrics,
-			}
-			keeper.Run(ctx)
-			return nil
-		},
-		Events: func(v *state.View) string {
-			if len(ofRounds.Read(v, name)) == 0 {
-				return ""
-			}
-			return groups.Events
-		},
+		return memory.Service{
+			Part: crashlog.Keeper,
+			Run: func(ctx context.Context, cluster *frames.Cluster) error {
+				keeper := groups.Keeper{
+					Cluster: cluster, Sources: func() groups.Sources { return ofKeeper.Read(a.store.View(), name) },
+					Store: a.store, SumMetrics: a.cfg.SumGroupMetrics, Logger: a.log, Registerer: a.metrics,
+				}
+				keeper.Run(ctx)
+				return nil
+			},
+			Events: func(v *state.View) string {
+				if len(ofRounds.Read(v, name)) == 0 {
+					return ""
+				}
+				return groups.Events
+			},
+		}
 	}
 }

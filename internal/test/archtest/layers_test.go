@@ -34,6 +34,7 @@ var uncut = []string{
 	"actors/ingest",
 	"actors/ingest/intake",
 	"httpapi/ingestapi",
+	"internal/routing/placement",
 
 	"httpapi/activity",
 	"httpapi/configapi",
