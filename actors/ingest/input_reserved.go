@@ -8,8 +8,8 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/cameras/recording"
 	"github.com/framedb/framedb/internal/persistent/bodies"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 )
 
 // checkKey refuses an invalid key, and one that a link, a recording or a job of the target uses.
@@ -25,7 +25,7 @@ func (d *dirFetcher) checkKey(ctx context.Context, key objects.Key) error {
 			}
 		}
 	}
-	if _, isSegment := recording.SourceOf(key); isSegment {
+	if _, isSegment := recorded.SourceOf(key); isSegment {
 		return invalidField("key", "the segments of recordings have such keys: put the file into another folder")
 	}
 

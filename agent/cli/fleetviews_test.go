@@ -7,7 +7,7 @@ import (
 
 	"github.com/framedb/framedb/agent/cli/clitest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/cameras/recording"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 	"github.com/framedb/framedb/internal/test/testkit"
 )
 
@@ -51,7 +51,7 @@ func TestGroupListSumsUpManySources(t *testing.T) {
 		source := wire.GroupSource{Source: name, Consumer: "a", Remote: i < 4, Waiting: 2, LagMS: int64(100 * i), Acknowledged: 10, Lost: 1, NewestMS: int64(1100 * i)}
 		list.Groups = append(list.Groups,
 			wire.Group{Name: "detector", Cluster: cluster, Consumers: []wire.GroupConsumer{{ID: "a", Client: "pid 7", PinnedBytes: 3 << 20}}, Sources: []wire.GroupSource{source}},
-			wire.Group{Name: recording.Group(name), Cluster: cluster, Sources: []wire.GroupSource{{Source: name}}})
+			wire.Group{Name: recorded.Group(name), Cluster: cluster, Sources: []wire.GroupSource{{Source: name}}})
 	}
 
 	f := newFakeAPI(t)

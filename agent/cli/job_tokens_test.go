@@ -9,7 +9,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/httpapi/web"
-	"github.com/framedb/framedb/internal/cameras/recording"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
 	"github.com/framedb/framedb/raftstore/state"
@@ -45,7 +45,7 @@ func TestJobCommandsAreBoundByNarrowTokens(t *testing.T) {
 	fx.api.BucketWith("site-n2", database, wire.Bodies{Node: "n2", Set: "site"})
 
 	segment := func(source, second string) string {
-		return "corpus/recordings/" + source + "/2026-01-02/03/04-" + second + ".000" + recording.Extension(wire.RecordedVideo)
+		return "corpus/recordings/" + source + "/2026-01-02/03/04-" + second + ".000" + recorded.Extension(wire.RecordedVideo)
 	}
 	for _, source := range []string{"gate", "vault"} {
 		fx.put(segment(source, "01"), "echo seen at "+source)

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/cameras/recording"
 	"github.com/framedb/framedb/internal/lib/findings"
 	"github.com/framedb/framedb/internal/memory/metadata"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -87,7 +87,7 @@ func (r *RawPixels) rawPixelFindings(v *state.View, inputs []wire.IngestInput, n
 	groups := v.Groups()
 	stages := slices.DeleteFunc(slices.Clone(groups), func(g *state.Group) bool { return !g.Forward })
 	for _, g := range groups {
-		if g.KeepLast <= 1 || strings.HasPrefix(string(g.Name), recording.GroupPrefix) {
+		if g.KeepLast <= 1 || strings.HasPrefix(string(g.Name), recorded.GroupPrefix) {
 			continue
 		}
 

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/cameras/recording"
 	"github.com/framedb/framedb/internal/lib/findings"
 	"github.com/framedb/framedb/internal/memory/groupstore"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -117,7 +117,7 @@ func missedFrames(cluster wire.ClusterName, name wire.GroupName, g groupstore.Gr
 	for _, s := range g.Sources {
 		if now.Sub(s.Skipped) < missedWindow {
 			skipped = append(skipped, s)
-		} else if now.Sub(s.Reported) < missedWindow && s.Dropped > 0 && g.KeepLast > 1 && name != recording.Group(s.Source) {
+		} else if now.Sub(s.Reported) < missedWindow && s.Dropped > 0 && g.KeepLast > 1 && name != recorded.Group(s.Source) {
 			dropped = append(dropped, s)
 		}
 	}
@@ -253,7 +253,7 @@ func (s *Sample) groupFindings(cluster wire.ClusterName, now time.Time) []wire.F
 			f.What = fmt.Sprintf("group %s is %s behind %s", end.Group, rounded(time.Duration(f.Age)*time.Millisecond), subject)
 			f.Remedy = moreConsumers(g) + ", or lower its keep_last."
 		}
-		if end.Group == recording.Group(f.Source) {
+		if end.Group == recorded.Group(f.Source) {
 			f.Remedy, f.Command = "The group records the source. Check the free space on the agents' disks, and the recording's persistent instance.", "framedb doctor"
 		}
 		list = append(list, f)

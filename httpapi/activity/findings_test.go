@@ -10,6 +10,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/cameras/recording"
 	"github.com/framedb/framedb/internal/memory/groupstore"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -51,7 +52,7 @@ func TestFindingsDoNotAgeWithTheirSample(t *testing.T) {
 }
 
 func TestRecordingThatLagsGetsItsOwnRemedy(t *testing.T) {
-	now, name := time.Now(), recording.Group("cam")
+	now, name := time.Now(), recorded.Group("cam")
 	a := Sample{ends: []groupstore.GroupEnd{{Group: name}}, groups: map[wire.GroupName]groupstore.GroupState{
 		name: {Sources: []groupstore.GroupSource{{Source: "cam", Waiting: 1, Oldest: now.Add(-behindAfter)}}},
 	}}
@@ -109,7 +110,7 @@ func TestMissedFramesAreReportedForTenMinutes(t *testing.T) {
 func TestDropsOfARecordingAreLeftToItsRecorder(t *testing.T) {
 	now := time.Now()
 	g := groupstore.GroupState{KeepLast: recording.KeepLast, Sources: []groupstore.GroupSource{{Source: "a", Dropped: 9, Reported: now}}}
-	for name, want := range map[wire.GroupName]int{recording.Group("a"): 0, "recording-all": 1} {
+	for name, want := range map[wire.GroupName]int{recorded.Group("a"): 0, "recording-all": 1} {
 		if got := missedFrames("c", name, g, now); len(got) != want {
 			t.Errorf("%s: %+v", name, got)
 		}

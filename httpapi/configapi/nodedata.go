@@ -5,9 +5,9 @@ import (
 	"net/http"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/cameras/recording"
 	"github.com/framedb/framedb/internal/lib/findings"
 	"github.com/framedb/framedb/internal/lib/shell"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 	"github.com/framedb/framedb/internal/routing/placement"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -46,7 +46,7 @@ func (s *Service) checkHasNoData(v *state.View, name wire.NodeName) error {
 		remedy = "framedb bucket remove " + string(p.ID)
 	}
 	if of, found := recordingOnlyInto(v, p); found {
-		remedy = fmt.Sprintf("framedb recording start %s --to NEW, which also stores what waits on other nodes, and then %s", recording.Argument(of), remedy)
+		remedy = fmt.Sprintf("framedb recording start %s --to NEW, which also stores what waits on other nodes, and then %s", recorded.Argument(of), remedy)
 	}
 
 	keep := "start the node again"
@@ -72,7 +72,7 @@ func checkHasNoLink(v *state.View, name wire.NodeName) error {
 // recordingOnlyInto returns a recording that has no other place than p.
 func recordingOnlyInto(v *state.View, p *wire.PersistentInstance) (wire.RecordingOf, bool) {
 	needs := func(name wire.FrameDBID) bool {
-		return recording.IsNameOf(p, name) && len(recording.Targets(v.PersistentInstances(), name)) == 1
+		return recorded.IsNameOf(p, name) && len(recorded.Targets(v.PersistentInstances(), name)) == 1
 	}
 
 	for _, in := range v.Ingestions() {

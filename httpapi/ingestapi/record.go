@@ -9,8 +9,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/control"
 	"github.com/framedb/framedb/httpapi/web"
-	"github.com/framedb/framedb/internal/cameras/recording"
 	"github.com/framedb/framedb/internal/cameras/video"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -77,7 +77,7 @@ func checkGroups(v *state.View, source wire.SourceID, spec *wire.IngestionSpec) 
 
 // checkCodec refuses the recording of MJPEG that only ffmpeg sees. Over HTTP, JPEGs are recorded as frames.
 func checkCodec(camera *wire.Camera) error {
-	if camera.Record == nil || camera.Record.URL != "" || !camera.Status.SendsJPEG || recording.ByGroup(&camera.IngestionSpec) {
+	if camera.Record == nil || camera.Record.URL != "" || !camera.Status.SendsJPEG || recorded.ByGroup(&camera.IngestionSpec) {
 		return nil
 	}
 	return wire.Errorf(wire.CodeConflict, "the camera of %s streams, but %s", camera.Source, video.UnrecordableJPEG)

@@ -12,8 +12,8 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/web"
-	"github.com/framedb/framedb/internal/cameras/recording"
 	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -102,7 +102,7 @@ func findUsers(v *state.View, id wire.FrameDBID) *users {
 // recordsInto reports whether a recording that names an instance or a set may have segments in id.
 func recordsInto(v *state.View, name, id wire.FrameDBID) bool {
 	p, found := v.Persistent(id)
-	return found && recording.IsNameOf(p, name)
+	return found && recorded.IsNameOf(p, name)
 }
 
 // CheckChange returns ErrForbidden if a key that is to be written or deleted belongs to the queue

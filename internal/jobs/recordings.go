@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/internal/lib/jobwire"
 	"github.com/framedb/framedb/internal/lib/listing"
 	"github.com/framedb/framedb/internal/persistent/bodies"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 )
 
 // A job on recordings has Frames, and the folder of all recordings. Its inputs are the segments of pictures.
@@ -25,7 +26,7 @@ const (
 	fillAge = time.Minute
 )
 
-func (d *definition) isOnRecordings() bool { return d.Frames != nil && d.Folder == recording.Folder }
+func (d *definition) isOnRecordings() bool { return d.Frames != nil && d.Folder == recorded.Folder }
 
 func (d *definition) period() wire.Period { return wire.Period{From: d.From, To: d.To} }
 
@@ -44,12 +45,12 @@ func (d *definition) selectsSegment(input *bodies.Entry) bool {
 		return true
 	}
 
-	camera, isSegment := recording.SourceOf(input.Key)
+	camera, isSegment := recorded.SourceOf(input.Key)
 	if !isSegment || !d.selectsCamera(string(camera)) {
 		return false
 	}
 	if input.Damaged { // it has no metadata, and fails by name
-		return !strings.HasSuffix(string(input.Key), recording.Extension(wire.RecordedResults))
+		return !strings.HasSuffix(string(input.Key), recorded.Extension(wire.RecordedResults))
 	}
 
 	period, hasPictures := recording.PeriodOfPictures(&input.Info)
@@ -82,14 +83,14 @@ func (s selection) ofCameras(ctx context.Context, folder, prefix string) entries
 			}
 
 			key := strings.TrimPrefix(string(entry.Key), folder)
-			camera, _, isInFolder := strings.Cut(strings.TrimPrefix(key, recording.Folder), "/")
+			camera, _, isInFolder := strings.Cut(strings.TrimPrefix(key, recorded.Folder), "/")
 			first, last := recording.KeysOf(wire.SourceID(camera), s.definition.period())
 
 			switch {
 			case !isInFolder:
 				next = after(entry.Key)
 			case !s.definition.selectsCamera(camera) || key > last:
-				next = folder + listing.Beyond(recording.Folder+camera+"/")
+				next = folder + listing.Beyond(recorded.Folder+camera+"/")
 			case key < first:
 				next = folder + first
 			case yield(entry, nil):

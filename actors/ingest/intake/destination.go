@@ -11,11 +11,11 @@ import (
 	"github.com/framedb/framedb/actors/task"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/cameras/recording"
 	"github.com/framedb/framedb/internal/memory/clusterpool"
 	"github.com/framedb/framedb/internal/memory/framecache"
 	"github.com/framedb/framedb/internal/memory/groupstore"
 	"github.com/framedb/framedb/internal/memory/redismaster"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 )
 
 // destination lets the writer of one cluster or persistent instance crash alone. After a
@@ -153,7 +153,7 @@ func (d *clusterDestination) Skip(ctx context.Context, source wire.SourceID, n i
 // ReportGap tells a camera's groups what it has missed. The recorder's group is left out: it would
 // blame the cluster, and a recording shows such a gap by its times.
 func (d *clusterDestination) ReportGap(ctx context.Context, source wire.SourceID, gap groupstore.Gap) error {
-	return clusterpool.Groups(d.cluster).ReportGap(ctx, source, gap, recording.Group(source))
+	return clusterpool.Groups(d.cluster).ReportGap(ctx, source, gap, recorded.Group(source))
 }
 
 // Publish implements ingest.Messenger.

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/cameras/recording"
 	"github.com/framedb/framedb/internal/lib/retry"
 	"github.com/framedb/framedb/internal/memory/clusterpool"
 	"github.com/framedb/framedb/internal/memory/groupstore"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -46,7 +46,7 @@ type progress struct {
 // IsRecorded reports whether a recorder gets the frames of a source through its group.
 func (d *clusterDestination) IsRecorded(source wire.SourceID) bool {
 	row, found := d.pace.view().Ingestion(source)
-	return found && recording.ByGroup(&row.IngestionSpec)
+	return found && recorded.ByGroup(&row.IngestionSpec)
 }
 
 // AwaitRecorder returns nil when the recorder of a source has room for n more frames, or has
@@ -57,7 +57,7 @@ func (d *clusterDestination) IsRecorded(source wire.SourceID) bool {
 // returns ErrOverloaded, and the caller asks again. Other errors mean that the cluster does not answer.
 func (d *clusterDestination) AwaitRecorder(ctx context.Context, source wire.SourceID, n int) error {
 	for more := true; more; more = retry.Sleep(ctx, pacePoll) {
-		g, err := clusterpool.Groups(d.cluster).GroupState(ctx, recording.Group(source))
+		g, err := clusterpool.Groups(d.cluster).GroupState(ctx, recorded.Group(source))
 		if errors.Is(err, wire.ErrUnavailable) || errors.Is(err, wire.ErrOutcomeUnknown) {
 			return err
 		}
@@ -71,7 +71,7 @@ func (d *clusterDestination) AwaitRecorder(ctx context.Context, source wire.Sour
 		if d.pace.hasStalled(source) {
 			return wire.Errorf(wire.CodeOverloaded,
 				"its recorder has stalled, and the group %s is full; if that lasts for %.0f s, the recording loses frames",
-				recording.Group(source), longPatience.Seconds())
+				recorded.Group(source), longPatience.Seconds())
 		}
 	}
 

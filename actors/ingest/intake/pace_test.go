@@ -8,11 +8,11 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/cameras/recording"
 	"github.com/framedb/framedb/internal/memory/clusterpool"
 	"github.com/framedb/framedb/internal/memory/framewrite"
 	"github.com/framedb/framedb/internal/memory/groupstore"
 	"github.com/framedb/framedb/internal/memory/redismaster"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/internal/test/testkit/redistest"
 	"github.com/framedb/framedb/raftstore/state"
@@ -140,7 +140,7 @@ func TestDrainLearnsOfAStallLongBeforeItGivesUp(t *testing.T) {
 	defer cancel()
 
 	// The recorder takes nothing, and its group has room for two more frames.
-	recorder := groupstore.Consumer{Group: recording.Group("gate"), ID: "recorder"}
+	recorder := groupstore.Consumer{Group: recorded.Group("gate"), ID: "recorder"}
 	join := groupstore.Join{Consumer: recorder, KeepLast: 3, For: time.Hour, Info: []byte("{}"), Sources: []wire.SourceID{"gate"}}
 	if _, err := clusterpool.Groups(cluster).JoinGroup(ctx, join); err != nil {
 		t.Fatal(err)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/cameras/recording"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 )
 
 const ConfirmHelp = `
@@ -120,6 +120,6 @@ func (s *Session) NoteUnstored(ctx context.Context, concerns func(wire.WaitingSe
 		}
 
 		s.Note("warning: %s of %s (%s) could not be stored in %s, and node %s keeps that on its disk. To store it elsewhere, run framedb recording start %s --to NEW",
-			Plural(w.Segments, "segment"), w.Source, FormatBytes(w.Bytes), w.Instance, w.Node, recording.Argument(recording.Of(w.Source, w.Results)))
+			Plural(w.Segments, "segment"), w.Source, FormatBytes(w.Bytes), w.Instance, w.Node, recorded.Argument(recorded.Of(w.Source, w.Results)))
 	}
 }

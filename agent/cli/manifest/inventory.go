@@ -8,8 +8,8 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/cameras/recording"
 	"github.com/framedb/framedb/internal/memory/metadata"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 )
 
 // Data gives access to what a deployment stores.
@@ -150,7 +150,7 @@ func (c *content) add(o objects.Info, seen map[wire.FrameKey]bool) {
 		return
 	}
 	c.objects++
-	if _, isSegment := recording.SourceOf(o.Key); isSegment {
+	if _, isSegment := recorded.SourceOf(o.Key); isSegment {
 		c.segments, c.segmentBytes = c.segments+1, c.segmentBytes+o.Size
 	}
 }

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/cameras/recording"
 	"github.com/framedb/framedb/internal/lib/yamlfile"
 	"github.com/framedb/framedb/internal/memory/metadata"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 )
 
 // risk is a setting whose new value deletes data if there is any. measure says what it
@@ -130,7 +130,7 @@ func ingestionRisks(source wire.SourceID, old, wanted wire.IngestionSpec) (risks
 	}
 	if old.Record != nil && wanted.Record == nil {
 		risks = append(risks, risk{"record", func(_ context.Context, inv *inventory) (string, error) {
-			n, err := inv.waiting(recording.Group(source), []string{string(source)}, func(g wire.Group, s wire.GroupSource) int64 {
+			n, err := inv.waiting(recorded.Group(source), []string{string(source)}, func(g wire.Group, s wire.GroupSource) int64 {
 				if len(g.Consumers) > 0 { // a running recorder always has some frames to take
 					return 0
 				}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/framedb/framedb/agent/cli/command"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/cameras/recording"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 )
 
 // maxGroupRows is the number of rows above which group list prints a summary.
@@ -115,7 +115,7 @@ func summaryName(g wire.Group) string {
 	switch {
 	case g.Name.Anonymous():
 		return "(own)"
-	case g.Name == recording.Group(g.Sources[0].Source):
+	case g.Name == recorded.Group(g.Sources[0].Source):
 		return "(recordings)"
 	}
 	return string(g.Name)

@@ -12,8 +12,8 @@ import (
 
 	"github.com/framedb/framedb/agent/cli/command"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/cameras/recording"
 	"github.com/framedb/framedb/internal/lib/retry"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 )
 
 func ingestionCommand(a *command.App) *cobra.Command {
@@ -232,7 +232,7 @@ const recorderTimeout = 3 * time.Second
 // noteRecording warns of settings under which groups or a recording get no frames. Otherwise it
 // waits for the recording's group, so that a script's next frames are recorded.
 func noteRecording(ctx context.Context, s *command.Session, in *wire.Ingestion) {
-	byGroup := recording.ByGroup(&in.IngestionSpec)
+	byGroup := recorded.ByGroup(&in.IngestionSpec)
 	if in.Target == "" && !byGroup {
 		return
 	}
@@ -261,7 +261,7 @@ func noteRecording(ctx context.Context, s *command.Session, in *wire.Ingestion) 
 	case byGroup:
 		for more := true; more; more = retry.Sleep(ctx, 20*time.Millisecond) {
 			list, _ := s.Client.Groups(ctx, source.Routes[0].Cluster)
-			if slices.ContainsFunc(list.Groups, func(g wire.Group) bool { return g.Name == recording.Group(in.Source) && len(g.Consumers) > 0 }) {
+			if slices.ContainsFunc(list.Groups, func(g wire.Group) bool { return g.Name == recorded.Group(in.Source) && len(g.Consumers) > 0 }) {
 				return
 			}
 		}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/framedb/framedb/agent/cli/command"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/cameras/recording"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 )
 
 func recordingStart(a *command.App) *cobra.Command {
@@ -115,7 +115,7 @@ func checkSourceOrStage(s *command.Session, args []string, stage wire.GroupName)
 }
 
 func noteUnstoredOf(ctx context.Context, s *command.Session, of wire.RecordingOf) {
-	s.NoteUnstored(ctx, func(w wire.WaitingSegments) bool { return recording.Of(w.Source, w.Results) == of })
+	s.NoteUnstored(ctx, func(w wire.WaitingSegments) bool { return recorded.Of(w.Source, w.Results) == of })
 }
 
 // withUnstoredOfSource follows an action that ends the recording of its argument with noteUnstored.

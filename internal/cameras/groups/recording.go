@@ -8,6 +8,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/cameras/groups/records"
 	"github.com/framedb/framedb/internal/cameras/recording"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -49,10 +50,10 @@ func (c *Consumer) prepareRecording(ctx context.Context, v *state.View, target *
 
 // lacksRecordingGroup reports whether a source is recorded by a group that no cluster has reported yet.
 func lacksRecordingGroup(v *state.View, source wire.SourceID) bool {
-	if row, found := v.Ingestion(source); !found || !recording.ByGroup(&row.IngestionSpec) {
+	if row, found := v.Ingestion(source); !found || !recorded.ByGroup(&row.IngestionSpec) {
 		return false
 	}
-	g, found := v.Group(recording.Group(source))
+	g, found := v.Group(recorded.Group(source))
 	return !found || len(g.Clusters) == 0
 }
 
@@ -67,9 +68,9 @@ func (h *Hub) createRecordingGroup(ctx context.Context, source wire.SourceID) {
 // ErrConflict, because the frames that a program took there would be missing without a trace.
 func (h *Hub) openForProgram(ctx context.Context, in wire.Consume) (*Consumer, wire.Consuming, error) {
 	records := func(row *wire.Ingestion) bool {
-		return recording.ByGroup(&row.IngestionSpec) && recording.Group(row.Source) == in.Group
+		return recorded.ByGroup(&row.IngestionSpec) && recorded.Group(row.Source) == in.Group
 	}
-	if strings.HasPrefix(string(groupOf(&in)), recording.GroupPrefix) && slices.ContainsFunc(h.cfg.View().Ingestions(), records) {
+	if strings.HasPrefix(string(groupOf(&in)), recorded.GroupPrefix) && slices.ContainsFunc(h.cfg.View().Ingestions(), records) {
 		return nil, wire.Consuming{}, wire.InField("group", wire.Errorf(wire.CodeConflict, "%s is the group of a recording: choose another name", in.Group))
 	}
 	return h.Open(ctx, in)

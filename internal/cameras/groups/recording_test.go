@@ -8,6 +8,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/cameras/recording"
 	"github.com/framedb/framedb/internal/memory/groupstore"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -49,7 +50,7 @@ func TestRecordingGetsTheFirstFrameOfAStage(t *testing.T) {
 	fx.holdingStage()()
 	recorder := fx.join(recording.Consume("d.cam-1"))
 	defer recorder.Close(false)
-	if n := fx.rdb.LLen(t.Context(), groupstore.WaitingKey(recording.Group("d.cam-1"), "d.cam-1")).Val(); n != 1 {
+	if n := fx.rdb.LLen(t.Context(), groupstore.WaitingKey(recorded.Group("d.cam-1"), "d.cam-1")).Val(); n != 1 {
 		t.Fatalf("%d frames wait for the recorder, want 1", n)
 	}
 	fx.wantForwarded(recorder)
@@ -67,7 +68,7 @@ func TestRecordingGroupRefusesPrograms(t *testing.T) {
 		s.writeLine(string(hello))
 		var answer wire.Consuming
 		if s.add(&answer); (answer.Error != nil) != refused || refused && answer.Error.Field != "group" {
-			t.Fatalf("joining %s: %+v", recording.Group(source), answer)
+			t.Fatalf("joining %s: %+v", recorded.Group(source), answer)
 		}
 	}
 	fx.put("gate", 1)

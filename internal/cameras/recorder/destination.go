@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/cameras/recording"
 	"github.com/framedb/framedb/internal/lib/findings"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -28,7 +28,7 @@ func (r *Recorder) destinationOf(s *segment) destination {
 	v := r.cfg.View()
 	var to destination
 	to.IngestRecord, _ = settingsOf(v, s)
-	if targets := recording.Targets(v.PersistentInstances(), to.Instance); len(targets) > 0 {
+	if targets := recorded.Targets(v.PersistentInstances(), to.Instance); len(targets) > 0 {
 		to.target = r.choose(v, targets)
 	}
 	return to

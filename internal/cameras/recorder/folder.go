@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/cameras/recording"
 	"github.com/framedb/framedb/internal/lib/atomicfile"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 )
 
 // folder is a directory with the segments of one connection to a camera, or of one consumer:
@@ -168,11 +168,11 @@ func (r *Recorder) close(f *folder, name string) {
 			s.path = stamped(s.path, s.zero)
 		}
 	}
-	if number, isVideo := strings.CutSuffix(plain, recording.Extension(wire.RecordedVideo)); isVideo {
+	if number, isVideo := strings.CutSuffix(plain, recorded.Extension(wire.RecordedVideo)); isVideo {
 		s.kind = wire.RecordedVideo
 		s.sequence, _ = strconv.Atoi(number)
 	}
-	if strings.HasSuffix(plain, recording.Extension(wire.RecordedResults)) {
+	if strings.HasSuffix(plain, recorded.Extension(wire.RecordedResults)) {
 		s.kind = wire.RecordedResults
 	}
 	info, err := os.Stat(s.path)

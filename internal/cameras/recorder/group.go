@@ -15,6 +15,7 @@ import (
 	"github.com/framedb/framedb/internal/cameras/recording"
 	"github.com/framedb/framedb/internal/lib/retry"
 	"github.com/framedb/framedb/internal/memory/groupstore"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -44,7 +45,7 @@ func (r *Recorder) followGroups(ctx context.Context, g Groups) {
 	recorded := func(v *state.View) map[folderInfo]bool {
 		wanted := map[folderInfo]bool{}
 		for _, row := range v.Ingestions() {
-			if recording.ByGroup(&row.IngestionSpec) && cmp.Or(v.CameraNode(row), ownerOf(v, row.Source)) == r.cfg.Node {
+			if recorded.ByGroup(&row.IngestionSpec) && cmp.Or(v.CameraNode(row), ownerOf(v, row.Source)) == r.cfg.Node {
 				wanted[folderInfo{Source: row.Source, Record: *row.Record}] = true
 			}
 		}
@@ -94,11 +95,11 @@ func (r *Recorder) removeGroup(ctx context.Context, g Groups, source wire.Source
 	defer cancel()
 	var err error
 	for pauses, more := retry.NewBackoff(time.Second/4, 2*time.Second), true; more; more = pauses.Sleep(ctx) {
-		if row, found := r.cfg.View().Ingestion(source); found && recording.ByGroup(&row.IngestionSpec) {
+		if row, found := r.cfg.View().Ingestion(source); found && recorded.ByGroup(&row.IngestionSpec) {
 			return
 		}
 		attempt, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
-		err = g.Remove(attempt, recording.Group(source))
+		err = g.Remove(attempt, recorded.Group(source))
 		if cancel(); err == nil || errors.Is(err, wire.ErrNotFound) {
 			return
 		}

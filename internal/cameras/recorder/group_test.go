@@ -11,10 +11,10 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/cameras/groups"
-	"github.com/framedb/framedb/internal/cameras/recording"
 	"github.com/framedb/framedb/internal/memory/clusterpool"
 	"github.com/framedb/framedb/internal/memory/framewrite"
 	"github.com/framedb/framedb/internal/memory/redismaster"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/internal/test/testkit/redistest"
 	"github.com/framedb/framedb/internal/test/testkit/storetest"
@@ -80,7 +80,7 @@ func TestRecorderReplacesItsConnectionThatCouldNotLeave(t *testing.T) {
 	t.Cleanup(running.Wait)
 
 	testkit.Until(t, "all frames are recorded", func() error {
-		g, err := clusterpool.Groups(cluster).GroupState(t.Context(), recording.Group("gate"))
+		g, err := clusterpool.Groups(cluster).GroupState(t.Context(), recorded.Group("gate"))
 		if err == nil && (len(g.Sources) != 1 || g.Sources[0].Acknowledged != 3) {
 			err = fmt.Errorf("the group has %+v", g.Sources)
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/cameras/groups"
 	"github.com/framedb/framedb/internal/cameras/recording"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 )
 
 // Each loss is counted, reported as a finding, and noted in the next segment of its source,
@@ -27,11 +28,11 @@ func (r *Recorder) recordMissed(source wire.SourceID, list []groups.Frame) {
 		switch f := &list[i]; {
 		case f.Dropped > 0:
 			r.metrics.lostFrames.Add(float64(f.Dropped))
-			r.reportLoss(source, "frames", fmt.Sprintf("its group %s has dropped them, most recently %d", recording.Group(source), f.Dropped),
+			r.reportLoss(source, "frames", fmt.Sprintf("its group %s has dropped them, most recently %d", recorded.Group(source), f.Dropped),
 				fmt.Sprintf("Up to %d frames wait for the recorder, as long as the cluster has room. Keep its owner running, and send bursts with the acknowledgement durable, or as a run.", recording.KeepLast))
 		case f.Restarted:
 			r.metrics.lost.WithLabelValues(string(lostRestart)).Inc()
-			r.reportLoss(source, "an unknown number of frames", fmt.Sprintf("its group %s has restarted", recording.Group(source)),
+			r.reportLoss(source, "an unknown number of frames", fmt.Sprintf("its group %s has restarted", recorded.Group(source)),
 				"This follows a Redis that restarts empty, or a change of the source's cluster. Replicas keep the waiting frames.")
 		}
 	}

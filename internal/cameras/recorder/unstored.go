@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/cameras/recording"
 	"github.com/framedb/framedb/internal/lib/findings"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -22,7 +22,7 @@ import (
 const delayedAfter = 5 * time.Second
 
 func (s *segment) recording() wire.RecordingOf {
-	return recording.Of(s.folder.Source, s.kind == wire.RecordedResults)
+	return recorded.Of(s.folder.Source, s.kind == wire.RecordedResults)
 }
 
 // routes resolves the destinations of many segments under one view.
@@ -55,7 +55,7 @@ func (rs routes) of(s *segment) (name wire.FrameDBID, exists bool) {
 
 	exists, known := rs.exists[name]
 	if !known {
-		exists = len(recording.Targets(rs.view.PersistentInstances(), name)) > 0
+		exists = len(recorded.Targets(rs.view.PersistentInstances(), name)) > 0
 		rs.exists[name] = exists
 	}
 	return name, exists
@@ -82,7 +82,7 @@ func (r *Recorder) Unstored() []wire.WaitingSegments {
 func (f *folder) unfinished() (segments []*segment) {
 	for _, file := range f.unclosed() {
 		s := &segment{folder: f, written: time.Now()}
-		if strings.HasSuffix(file.Name(), recording.Extension(wire.RecordedResults)) {
+		if strings.HasSuffix(file.Name(), recorded.Extension(wire.RecordedResults)) {
 			s.kind = wire.RecordedResults
 		}
 		if info, err := file.Info(); err == nil {
@@ -117,7 +117,7 @@ func (r *Recorder) summarizeLocked(segments []*segment) (all []wire.WaitingSegme
 // Discard gives up the unstored segments of a recording that has been stopped, and returns them. It
 // marks their folders, so that it also covers a segment that is still being written or uploaded.
 func (r *Recorder) Discard(of wire.RecordingOf) []wire.WaitingSegments {
-	found := slices.DeleteFunc(r.Unstored(), func(w wire.WaitingSegments) bool { return recording.Of(w.Source, w.Results) != of })
+	found := slices.DeleteFunc(r.Unstored(), func(w wire.WaitingSegments) bool { return recorded.Of(w.Source, w.Results) != of })
 
 	r.mu.Lock()
 	folders := slices.Collect(maps.Keys(r.open))
@@ -125,7 +125,7 @@ func (r *Recorder) Discard(of wire.RecordingOf) []wire.WaitingSegments {
 		folders = append(folders, s.folder)
 	}
 	for _, f := range folders {
-		if recording.Of(f.Source, of.Stage != "") == of {
+		if recorded.Of(f.Source, of.Stage != "") == of {
 			f.discarded = of
 		}
 	}
@@ -188,7 +188,7 @@ func (r *Recorder) reportStranded() {
 	r.mu.Unlock()
 
 	for key, w := range current {
-		argument := recording.Argument(recording.Of(w.Source, w.Results))
+		argument := recorded.Argument(recorded.Of(w.Source, w.Results))
 		r.report(key, 0, wire.Finding{Grade: wire.GradeWarning, Source: w.Source,
 			What: fmt.Sprintf("node %s keeps %s (%.1f MiB) of the recording of %s on its disk, because %s was removed",
 				w.Node, findings.Count(w.Segments, "segment"), float64(w.Bytes)/(1<<20), w.Source, w.Instance),

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/cameras/recording"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 )
 
 // segmentWriter cuts the frames or the results of one source into segments.
@@ -59,7 +59,7 @@ func (w *segmentWriter) open(at time.Time, afterLoss bool) (err error) {
 	if afterLoss {
 		name += gapMark
 	}
-	name += recording.Extension(w.kind)
+	name += recorded.Extension(w.kind)
 	if w.file, err = os.OpenFile(filepath.Join(w.folder.path, name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err != nil {
 		return err
 	}

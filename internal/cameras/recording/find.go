@@ -15,6 +15,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 )
 
 // Instance is a persistent instance that may hold recordings.
@@ -78,7 +79,7 @@ func (in Instance) eachListed(ctx context.Context, folder string, source wire.So
 	after, last := KeysOf(source, p)
 	after, last, p = folder+after, folder+last, withEnd(p)
 
-	err := in.each(ctx, folder+prefixOf(source), after, func(o *objects.Info) bool {
+	err := in.each(ctx, folder+recorded.PrefixOf(source), after, func(o *objects.Info) bool {
 		s, ok := read(in.ID, o)
 		if !ok || !overlaps(&s, p) {
 			return string(o.Key) < last

@@ -10,6 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 )
 
 // Holdings says where the recordings of some cameras lie, and which jobs have results for them. Its lists are sorted.
@@ -51,7 +52,7 @@ func FindHoldings(ctx context.Context, instances []Instance, matches func(camera
 }
 
 func (in Instance) holdings(ctx context.Context, matches func(string) bool) (hasSegments bool, results []wire.SourceID, err error) {
-	cameras, err := in.folders(ctx, root)
+	cameras, err := in.folders(ctx, recorded.Folder)
 	if err != nil {
 		return false, nil, err
 	}
@@ -61,7 +62,7 @@ func (in Instance) holdings(ctx context.Context, matches func(string) bool) (has
 	}
 
 	for _, job := range jobs {
-		processed, err := in.folders(ctx, jobRoot+job+"/"+root)
+		processed, err := in.folders(ctx, jobRoot+job+"/"+recorded.Folder)
 		if err != nil {
 			return false, nil, err
 		}
@@ -82,7 +83,7 @@ func (in Instance) hasJobResult(ctx context.Context, source wire.SourceID) bool 
 	defer cancel()
 
 	return hasJob && slices.ContainsFunc([]string{folder, partialFolder(folder)}, func(folder string) (found bool) {
-		page, _ := in.Store.List(ctx, objects.ListOptions{Prefix: folder + prefixOf(camera), Limit: 1}) // the caller has just listed the instance
+		page, _ := in.Store.List(ctx, objects.ListOptions{Prefix: folder + recorded.PrefixOf(camera), Limit: 1}) // the caller has just listed the instance
 		for i := range page.Objects {
 			_, found = jobResultOf(in.ID, &page.Objects[i])
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
 )
 
@@ -28,7 +29,7 @@ func (a *archive) putPartial(second float64, gaps ...[2]float64) {
 	opts := objects.PutOptions{User: map[string]string{MetaJobVersion: "1"}}
 	DescribeJobResult(opts.User, metadataOf(&video))
 	DescribeGaps(opts.User, gaps)
-	must(a.Instance.Store.Put(a.Context(), objects.Key("results/detector.partial/"+keyAt("gate", video.From)+".ts"), &lines, opts))(a)
+	must(a.Instance.Store.Put(a.Context(), objects.Key("results/detector.partial/"+recorded.KeyAt("gate", video.From)+".ts"), &lines, opts))(a)
 }
 
 func TestPartialResultsReplaceOnlyTheSecondsThatTheyCover(t *testing.T) {

@@ -10,14 +10,13 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 )
 
 // The job NAME on recordings stores a result for each segment of a camera, with lines as those of the
 // stage NAME. Its key is jobRoot, NAME, a slash and the segment's key, so those of a camera sort by time.
 // They count as segments of the source NAME.CAMERA. internal/jobs writes them.
 const (
-	// Folder has the segments of all sources. It is the folder of a job on recordings.
-	Folder = root
 	// ContentSkipped marks the empty result for a segment that the live stage has covered.
 	ContentSkipped = "application/vnd.framedb.skipped"
 	// MetaJobVersion is the metadata that names the version of a job's result.
@@ -47,12 +46,12 @@ func PeriodOfPictures(o *objects.Info) (wire.Period, bool) {
 
 // KeysOf returns two texts between which lie the keys of a source's segments in a period.
 func KeysOf(source wire.SourceID, p wire.Period) (after, last string) {
-	after, last = prefixOf(source), prefixOf(source)+"~"
+	after, last = recorded.PrefixOf(source), recorded.PrefixOf(source)+"~"
 	if !p.From.IsZero() {
-		after = keyAt(source, p.From.Add(-longestSegment))
+		after = recorded.KeyAt(source, p.From.Add(-longestSegment))
 	}
 	if to := p.To.Add(keySlack); !p.To.IsZero() && to.UTC().Year() <= 9999 {
-		last = keyAt(source, to)
+		last = recorded.KeyAt(source, to)
 	}
 	return after, last
 }
@@ -75,7 +74,7 @@ func PeriodOfJobResult(o *objects.Info) (wire.Period, bool) {
 func jobResultOf(id wire.FrameDBID, o *objects.Info) (Segment, bool) {
 	rest, isBelow := strings.CutPrefix(string(o.Key), jobRoot)
 	_, input, _ := strings.Cut(rest, "/")
-	_, _, isOfSegment := parseKey(objects.Key(input))
+	_, _, isOfSegment := recorded.ParseKey(objects.Key(input))
 
 	s := Segment{Kind: wire.RecordedResults, Instance: id, Key: string(o.Key), Bytes: o.Size}
 	s.Node = wire.NodeName(o.User[metaNode])

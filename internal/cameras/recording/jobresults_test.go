@@ -10,6 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
 )
 
@@ -34,7 +35,7 @@ func (a *archive) putJobResult(r jobResult) {
 	}
 	opts := objects.PutOptions{ContentType: r.contentType, User: map[string]string{MetaJobVersion: r.version}}
 	DescribeJobResult(opts.User, metadataOf(&video))
-	must(a.Instance.Store.Put(a.Context(), objects.Key("results/detector/"+keyAt("gate", video.From)+".ts"), &lines, opts))(a)
+	must(a.Instance.Store.Put(a.Context(), objects.Key("results/detector/"+recorded.KeyAt("gate", video.From)+".ts"), &lines, opts))(a)
 }
 
 func (a *archive) secondsOfResults(label string) (seconds []int, gaps []wire.Period) {

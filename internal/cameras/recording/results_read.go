@@ -10,6 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 )
 
 // resultsWindow is how much of a period is listed at a time while its results are read.
@@ -117,7 +118,7 @@ func extend(stretch, s *Segment) bool {
 
 func hasResults(ctx context.Context, instances []Instance, source wire.SourceID) bool {
 	return slices.ContainsFunc(instances, func(in Instance) (found bool) {
-		in.each(ctx, prefixOf(source), "", func(o *objects.Info) bool { // the caller has just listed the instance
+		in.each(ctx, recorded.PrefixOf(source), "", func(o *objects.Info) bool { // the caller has just listed the instance
 			s, ok := segmentOf(in.ID, o)
 			found = ok && isResults(s)
 			return !found

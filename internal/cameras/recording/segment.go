@@ -9,21 +9,15 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 )
 
 // Segment is one object of a recording.
 type Segment = wire.RecordedSegment
-
-// A segment's key is root, its source, a slash, its start in keyLayout, and an extension.
-const (
-	root      = "recordings/"
-	keyLayout = "2006-01-02/15/04-05.000"
-)
 
 // The names of a segment's metadata.
 const (
@@ -40,17 +34,6 @@ const (
 	metaRotate     = "rotate"
 )
 
-// Extension returns the end of the keys and file names of a kind of segment.
-func Extension(kind wire.RecordingKind) string {
-	switch kind {
-	case wire.RecordedVideo:
-		return ".ts"
-	case wire.RecordedResults:
-		return ".jsonl"
-	}
-	return ".frames"
-}
-
 func contentType(kind wire.RecordingKind) string {
 	switch kind {
 	case wire.RecordedVideo:
@@ -61,34 +44,9 @@ func contentType(kind wire.RecordingKind) string {
 	return wire.ContentFrames
 }
 
-func prefixOf(source wire.SourceID) string { return root + string(source) + "/" }
-
-// keyAt returns the key of a segment that starts at t, without the extension.
-func keyAt(source wire.SourceID, t time.Time) string {
-	return prefixOf(source) + t.UTC().Format(keyLayout)
-}
-
-// SourceOf returns the source of a key that has the form of a segment's key.
-func SourceOf(key objects.Key) (wire.SourceID, bool) {
-	source, _, ok := parseKey(key)
-	return source, ok
-}
-
-func parseKey(key objects.Key) (wire.SourceID, wire.RecordingKind, bool) {
-	rest, below := strings.CutPrefix(string(key), root)
-	source, name, _ := strings.Cut(rest, "/")
-	for _, kind := range []wire.RecordingKind{wire.RecordedVideo, wire.RecordedFrames, wire.RecordedResults} {
-		if start, found := strings.CutSuffix(name, Extension(kind)); below && found {
-			_, err := time.Parse(keyLayout, start)
-			return wire.SourceID(source), kind, err == nil
-		}
-	}
-	return "", "", false
-}
-
 // segmentOf reads a listed object. It reports false for any object that Put has not stored.
 func segmentOf(id wire.FrameDBID, o *objects.Info) (Segment, bool) {
-	_, kind, named := parseKey(o.Key)
+	_, kind, named := recorded.ParseKey(o.Key)
 	s := Segment{Kind: kind, Instance: id, Key: string(o.Key), Bytes: o.Size, Codec: o.User[metaCodec]}
 	var badPTS error
 	if kind == wire.RecordedVideo {
@@ -139,7 +97,7 @@ func metadataOf(s *Segment) map[string]string {
 func Put(ctx context.Context, store *objects.Store, source wire.SourceID, s *Segment, data io.ReaderAt, ttl time.Duration) error {
 	opts := objects.PutOptions{Size: &s.Bytes, ContentType: contentType(s.Kind), User: metadataOf(s), TTL: ttl, Condition: objects.Condition{IfAbsent: true}}
 	for at := s.From; ; at = at.Add(time.Millisecond) {
-		key := objects.Key(keyAt(source, at) + Extension(s.Kind))
+		key := objects.Key(recorded.KeyAt(source, at) + recorded.Extension(s.Kind))
 		_, err := store.Put(ctx, key, io.NewSectionReader(data, 0, s.Bytes), opts)
 		if !errors.Is(err, wire.ErrPrecondition) {
 			return err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/internal/lib/clocks"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 )
 
 // Trimmed says what Trim or Free has deleted.
@@ -44,7 +45,7 @@ func Trim(ctx context.Context, in Instance, limit int64) (Trimmed, error) {
 // keeps the newest one. It begins with the expired segments, which no listing shows, and which
 // stay while the database's clock is in doubt.
 func Free(ctx context.Context, in Instance, bytes int64) (Trimmed, error) {
-	expired := clocks.Room{Prefix: root, Bytes: bytes}
+	expired := clocks.Room{Prefix: recorded.Folder, Bytes: bytes}
 	err := in.sweep(ctx, &expired)
 
 	var done Trimmed
@@ -117,7 +118,7 @@ func resultsLast(segments []storedSegment, room int64) []storedSegment {
 
 // oldestFirst lists the segments of all sources and the jobs' results for them. It adds up the other objects among the former.
 func (in Instance) oldestFirst(ctx context.Context) (segments []storedSegment, others int64, err error) {
-	err = in.eachStored(ctx, root, "", func(o *objects.Info) bool {
+	err = in.eachStored(ctx, recorded.Folder, "", func(o *objects.Info) bool {
 		if s, ok := segmentOf(in.ID, o); ok {
 			segments = append(segments, storedSegment{o.Key, o.Size, o.Modified, isResults(s)})
 		} else {
@@ -131,7 +132,7 @@ func (in Instance) oldestFirst(ctx context.Context) (segments []storedSegment, o
 
 	jobs, err := in.folders(ctx, jobRoot)
 	for _, job := range jobs {
-		err = errors.Join(err, in.eachStored(ctx, jobRoot+job+"/"+root, "", func(o *objects.Info) bool {
+		err = errors.Join(err, in.eachStored(ctx, jobRoot+job+"/"+recorded.Folder, "", func(o *objects.Info) bool {
 			if _, ok := jobResultOf(in.ID, o); ok {
 				segments = append(segments, storedSegment{o.Key, o.Size, o.Modified, true})
 			}
@@ -169,7 +170,7 @@ func (in Instance) bytesOfOthers(ctx context.Context) (bytes int64, err error) {
 	const afterRoot = "recordings0" // "0" follows "/"
 	for _, after := range []string{"", afterRoot} {
 		err = errors.Join(err, in.eachStored(ctx, "", after, func(o *objects.Info) bool {
-			if after == "" && o.Key >= root {
+			if after == "" && o.Key >= recorded.Folder {
 				return false
 			}
 			if _, isSegment := jobResultOf(in.ID, o); !isSegment {

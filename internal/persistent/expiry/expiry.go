@@ -11,10 +11,10 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/cameras/recording"
 	"github.com/framedb/framedb/internal/lib/findings"
 	"github.com/framedb/framedb/internal/lib/jobwire"
 	"github.com/framedb/framedb/internal/lib/units"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 )
 
 // never is the age that removes a rule.
@@ -61,7 +61,7 @@ func Tightening(old, changes wire.ExpiryRules) (stricter wire.ExpiryRules) {
 
 // isSpared reports whether no rule deletes an object by its own age. Damaged metadata has no time.
 func isSpared(o *objects.Info) bool {
-	_, isSegment := recording.SourceOf(o.Key)
+	_, isSegment := recorded.SourceOf(o.Key)
 	return o.Linked || isSegment || o.Modified.IsZero() || jobwire.IsOwn(string(o.Key), o.User)
 }
 

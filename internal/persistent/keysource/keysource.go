@@ -7,8 +7,8 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/cameras/recording"
 	"github.com/framedb/framedb/internal/lib/jobwire"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 )
 
 // frameKey matches more than wire.ParseDataKey, because writers that use Redis directly can
@@ -31,7 +31,7 @@ func Of(key objects.Key) (source string, found bool) {
 		return source, true
 	}
 
-	if source, isSegment := recording.SourceOf(key); isSegment {
+	if source, isSegment := recorded.SourceOf(key); isSegment {
 		return string(source), true
 	}
 	if frame, isCount := wire.ParseCountKey(string(key)); isCount {

@@ -5,12 +5,12 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/cameras/recording"
 	"github.com/framedb/framedb/internal/persistent/keysource"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 )
 
 func TestResultBelongsToTheSourceOfItsInput(t *testing.T) {
-	segment := "recordings/gate/2026-01-02/03/04-05.000" + recording.Extension(wire.RecordedVideo)
+	segment := "recordings/gate/2026-01-02/03/04-05.000" + recorded.Extension(wire.RecordedVideo)
 
 	for key, want := range map[string]string{
 		segment:                              "gate",

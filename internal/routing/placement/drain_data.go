@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/cameras/recording"
 	"github.com/framedb/framedb/internal/lib/findings"
 	"github.com/framedb/framedb/internal/persistent/copies"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -104,7 +104,7 @@ func AddUnsent(status *wire.DrainStatus, v *state.View, name wire.NodeName, segm
 		switch {
 		case w.Stranded:
 			item.Reason = fmt.Sprintf("the node keeps %s, because %s was removed", what, w.Instance)
-			item.Command = fmt.Sprintf("framedb recording start %s --to NEW", recording.Argument(recording.Of(w.Source, w.Results)))
+			item.Command = fmt.Sprintf("framedb recording start %s --to NEW", recorded.Argument(recorded.Of(w.Source, w.Results)))
 			status.Staying = append(status.Staying, item)
 		case !worksFor(v, name, w.Source):
 			item.Reason = fmt.Sprintf("the node has yet to store %s in %s", what, w.Instance)

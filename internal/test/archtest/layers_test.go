@@ -36,15 +36,10 @@ var uncut = []string{
 	"httpapi/ingestapi",
 	"internal/routing/placement",
 
-	"httpapi/activity",
-	"httpapi/configapi",
 	"httpapi/frameapi",
 	"httpapi/objectapi",
-	"httpapi/objectguard",
 	"httpapi/thumbnail",
 	"httpapi/web",
-	"internal/persistent/expiry",
-	"internal/persistent/keysource",
 	"internal/persistent/links",
 }
 

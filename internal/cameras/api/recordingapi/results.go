@@ -10,6 +10,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/web"
 	"github.com/framedb/framedb/internal/cameras/recording"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 )
 
 // resultsBuffer is how many bytes of results are sent at a time.
@@ -28,7 +29,7 @@ func (s *Service) Results(c *gin.Context) (web.Reply, error) {
 			return web.Reply{}, err
 		}
 
-		as := answer{contentType: recording.ContentResults, extension: recording.Extension(wire.RecordedResults)}
+		as := answer{contentType: recording.ContentResults, extension: recorded.Extension(wire.RecordedResults)}
 		out := web.NewSender(c.Writer, func() { begin(c, r.source, &covers, as) })
 
 		lines := bufio.NewWriterSize(out, resultsBuffer)

@@ -21,6 +21,7 @@ import (
 	"github.com/framedb/framedb/httpapi/web"
 	"github.com/framedb/framedb/internal/cameras/recording"
 	"github.com/framedb/framedb/internal/cameras/video"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 )
 
 // maxGaps keeps the header with the coverage below the 8 KiB that proxies allow.
@@ -57,7 +58,7 @@ func (s *Service) Frames(c *gin.Context) (web.Reply, error) {
 		return web.Reply{}, err
 	}
 	return s.send(c, r, answer{
-		contentType: wire.ContentFrames, extension: recording.Extension(wire.RecordedFrames),
+		contentType: wire.ContentFrames, extension: recorded.Extension(wire.RecordedFrames),
 		copies: func(segments []recording.Segment) bool {
 			return opts.Pixels == "" && opts.Sizes == nil && !slices.ContainsFunc(segments, func(s recording.Segment) bool { return s.Kind == wire.RecordedVideo })
 		},

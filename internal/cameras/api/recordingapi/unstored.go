@@ -5,7 +5,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/web"
-	"github.com/framedb/framedb/internal/cameras/recording"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 )
 
 // Unstored lists the segments that wait on the disks of the nodes.
@@ -34,7 +34,7 @@ func (s *Service) DiscardUnstored(c *gin.Context) (web.Reply, error) {
 	// The agent that forwards has checked this, and may know of the stop before this one.
 	_, hasResults := s.cfg.Store.View().RecordedStage(of.Stage)
 	if !query.Has("local") && (hasResults || s.recordsPictures(of.Source)) {
-		return web.Reply{}, wire.Errorf(wire.CodeConflict, "the recording goes on: first run framedb recording stop %s", recording.Argument(of))
+		return web.Reply{}, wire.Errorf(wire.CodeConflict, "the recording goes on: first run framedb recording stop %s", recorded.Argument(of))
 	}
 
 	return web.OK(s.cfg.Control.GatherUnstored(query, func(node wire.NodeName) ([]wire.WaitingSegments, error) {

@@ -22,6 +22,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/cameras/recording"
 	"github.com/framedb/framedb/internal/cameras/video"
+	"github.com/framedb/framedb/internal/persistent/recorded"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/internal/test/testkit/videotest"
 )
@@ -159,7 +160,7 @@ func (l *ledger) awaitDrops(n int64) {
 	testkit.Until(l, "the recorder's group has overflowed", func() error {
 		list, err := l.client.Groups(l.Context(), "")
 		for _, g := range list.Groups {
-			if g.Name == recording.Group("gate") && len(g.Sources) == 1 && g.Sources[0].Dropped >= n {
+			if g.Name == recorded.Group("gate") && len(g.Sources) == 1 && g.Sources[0].Dropped >= n {
 				return nil
 			}
 		}
