@@ -10,13 +10,13 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/activity"
 	"github.com/framedb/framedb/httpapi/bodyapi"
-	"github.com/framedb/framedb/httpapi/compat"
 	"github.com/framedb/framedb/httpapi/configapi"
 	"github.com/framedb/framedb/httpapi/control"
 	"github.com/framedb/framedb/httpapi/frameapi"
 	"github.com/framedb/framedb/httpapi/ingestapi"
 	"github.com/framedb/framedb/httpapi/objectapi"
 	"github.com/framedb/framedb/httpapi/objectguard"
+	"github.com/framedb/framedb/httpapi/routingapi"
 	"github.com/framedb/framedb/httpapi/s3"
 	"github.com/framedb/framedb/httpapi/status"
 	"github.com/framedb/framedb/httpapi/thumbnail"
@@ -112,17 +112,17 @@ func (cfg *Config) dropMetrics(name wire.ClusterName) {
 
 // areas holds the handlers. Each area gets only what it uses, and none knows another.
 type areas struct {
-	compat    *compat.Service
-	resources *configapi.Service
-	status    *status.Service
-	frames    *frameapi.Service
-	groups    *groupapi.Service
-	ingest    *ingestapi.Service
-	objects   *objectapi.Service
-	bodies    *bodyapi.Service
-	jobs      *jobapi.Service
-	recorded  *recordingapi.Service
-	buckets   *s3.Handler // has a listener of its own
+	routing  *routingapi.Service
+	config   *configapi.Service
+	status   *status.Service
+	frames   *frameapi.Service
+	groups   *groupapi.Service
+	ingest   *ingestapi.Service
+	objects  *objectapi.Service
+	bodies   *bodyapi.Service
+	jobs     *jobapi.Service
+	recorded *recordingapi.Service
+	buckets  *s3.Handler // has a listener of its own
 }
 
 func newAreas(cfg *Config, s *sharedDeps) areas {
@@ -148,13 +148,13 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 	scaler := thumbnail.NewScaler()
 	jpegs := &rawjpeg.Pool{FFmpeg: cfg.FFmpeg}
 	return areas{
-		compat: compat.New(compat.Config{
-			Driver: cfg.Driver, Namespace: cfg.Namespace, Store: cfg.Store, Nodes: cfg.Nodes, Control: s.control, Clusters: s.clusters,
+		routing: routingapi.New(routingapi.Config{
+			Driver: cfg.Driver, Namespace: cfg.Namespace, Store: cfg.Store, Control: s.control, Clusters: s.clusters,
 			Planner: s.planner,
 		}),
-		resources: configapi.New(configapi.Config{
-			Driver: cfg.Driver,
-			Node:   cfg.Node, Ingest: ingest.Status,
+		config: configapi.New(configapi.Config{
+			Driver: cfg.Driver, Namespace: cfg.Namespace, Nodes: cfg.Nodes,
+			Node: cfg.Node, Ingest: ingest.Status,
 			Password: cfg.Password, Store: cfg.Store, Raft: cfg.Raft, GiveUpNode: cfg.GiveUpNode, Web: s.web, Control: s.control, Stopping: s.stopping,
 			Planner: s.planner, Usage: usage, Tokens: cfg.Tokens,
 		}),

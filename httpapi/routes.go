@@ -4,10 +4,10 @@ import (
 	"slices"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/httpapi/compat"
 	"github.com/framedb/framedb/httpapi/configapi"
 	"github.com/framedb/framedb/httpapi/control"
 	"github.com/framedb/framedb/httpapi/objectapi"
+	"github.com/framedb/framedb/httpapi/routingapi"
 	"github.com/framedb/framedb/httpapi/status"
 	"github.com/framedb/framedb/httpapi/web"
 	"github.com/framedb/framedb/httpapi/web/traffic"
@@ -21,68 +21,79 @@ import (
 //
 // A narrow token may use only the routes that say how to check its patterns.
 func (s *Server) routes() []web.Route {
-	return slices.Concat(s.compatRoutes(), s.v1Routes(), s.agentRoutes())
+	return slices.Concat(s.compatConfigRoutes(), s.compatRoutingRoutes(), s.v1Routes(), s.agentRoutes())
 }
 
-// compatRoutes lists the first FrameDB's routes with their required fields. All use POST,
-// except getNodes and the later routes under /framedb.
-func (s *Server) compatRoutes() []web.Route {
+// compatConfigRoutes lists the routes of the first FrameDB's config service with their required fields.
+// All use POST, except getNodes and the later routes under /framedb.
+func (s *Server) compatConfigRoutes() []web.Route {
+	compat := s.config.Compat
 	routes := []web.Route{
-		web.Admin.Post("/cluster/createCluster", web.LenientExcept(compat.CreateClusterFields(), s.compat.CreateCluster, compat.SpecFields("clusterName")...)),
-		web.Admin.Post("/cluster/removeCluster", web.Lenient(s.compat.RemoveCluster, "clusterName")),
-		web.Reader.Post("/cluster/getClusterInfo", web.Lenient(s.compat.ClusterInfo, "clusterName")),
-		web.Admin.Post("/cluster/synchronize", web.Lenient(s.compat.Synchronize, "synchronize")),
-		web.Admin.Post("/cluster/synchronizeCluster", web.Lenient(s.compat.SynchronizeCluster, "clusterName")),
-		web.Admin.Post("/cluster/createClusters", web.LenientExcept(compat.CreateClusterFields(), s.compat.CreateClusters, compat.SpecFields("clusterPrefix", "startIndex", "nClusters")...)),
-		web.Admin.Post("/cluster/removeClusters", web.Lenient(s.compat.RemoveClusters, "clusterList")),
-		web.Admin.Post("/replication/createReplication", web.LenientExcept(compat.UpdateClusterFields(), s.compat.CreateReplication, "clusterId", "replicas")),
+		web.Admin.Post("/cluster/createCluster", web.LenientExcept(configapi.CreateClusterFields(), compat.CreateCluster, configapi.SpecFields("clusterName")...)),
+		web.Admin.Post("/cluster/removeCluster", web.Lenient(compat.RemoveCluster, "clusterName")),
+		web.Reader.Post("/cluster/getClusterInfo", web.Lenient(compat.ClusterInfo, "clusterName")),
+		web.Admin.Post("/cluster/synchronize", web.Lenient(compat.Synchronize, "synchronize")),
+		web.Admin.Post("/cluster/synchronizeCluster", web.Lenient(compat.SynchronizeCluster, "clusterName")),
+		web.Admin.Post("/cluster/createClusters", web.LenientExcept(configapi.CreateClusterFields(), compat.CreateClusters, configapi.SpecFields("clusterPrefix", "startIndex", "nClusters")...)),
+		web.Admin.Post("/cluster/removeClusters", web.Lenient(compat.RemoveClusters, "clusterList")),
+		web.Admin.Post("/replication/createReplication", web.LenientExcept(configapi.UpdateClusterFields(), compat.CreateReplication, "clusterId", "replicas")),
 
-		web.Reader.Post("/discovery/getMaster", web.Lenient(s.compat.GetMaster, "framedb_id")),
-		web.Reader.Post("/discovery/getSlaves", web.Lenient(s.compat.GetSlaves, "framedb_id")),
-		web.Reader.Post("/discovery/getClusterInfo", web.Lenient(s.compat.Topology, "framedb_id")),
-		web.Reader.Post("/discovery/getClusterMaster", web.Lenient(s.compat.ClusterMaster, "clusterName")),
+		web.Reader.Get("/nodes/getNodes", compat.GetNodes),
+		web.Admin.Post("/nodes/labelFramedbNode", web.Lenient(compat.LabelNode, "nodeName", "framedbName")),
+		web.Admin.Post("/nodes/unlabelFramedbNode", web.Lenient(compat.UnlabelNode, "nodeName")),
+		web.Reader.Post("/nodes/getFramedbPods", web.Lenient(compat.GetPods, "nodeName")),
+		web.Reader.Post("/nodes/getFramedbNodes", web.Lenient(compat.GetFramedbNodes, "nodeTag")),
 
-		web.Reader.Post("/routing/getMapping", web.Lenient(s.compat.GetMapping, "sourceId")),
-		web.Admin.Post("/routing/createMapping", web.LenientExcept(compat.MappingFields(), s.compat.CreateMapping, "sourceId", "nodeTag")),
-		web.Admin.Post("/routing/removeMapping", web.Lenient(s.compat.RemoveMapping, "sourceId", "nodeTag")),
-		web.Admin.Post("/routing/updateMapping", web.Lenient(s.compat.UpdateMapping, "sourceId", "nodeTag")),
-		web.Reader.Post("/routing/getSourcesByInstance", web.Lenient(s.compat.SourcesByInstance, "framedb")),
-		web.Reader.Post("/routing/getSourcesByNode", web.Lenient(s.compat.SourcesByNode, "nodeTag")),
-		web.Admin.Post("/routing/reassignInstance", web.Lenient(s.compat.ReassignInstance, "nodeTag", "framedb")),
-		web.Admin.Post("/routing/reassignSource", web.LenientExcept(compat.MappingFields(), s.compat.ReassignSource, "sourceId", "nodeTag", "framedb")),
-		web.Admin.Post("/routing/ressignSource", web.LenientExcept(compat.MappingFields(), s.compat.ReassignSource, "sourceId", "nodeTag", "framedb")), // sic
-		web.Reader.Post("/routing/getLeastAssignedInstance", web.Lenient(s.compat.LeastAssigned, "nodeTag")),
-		web.Reader.Post("/routing/getMaxAssignedInstance", web.Lenient(s.compat.MaxAssigned, "nodeTag")),
-		web.Admin.Post("/routing/updateMetadata", web.LenientExcept(compat.MappingFields(), s.compat.UpdateMetadata, "sourceId", "nodeTag", "metadata")),
-		web.Reader.Post("/routing/getMappingMetadata", web.Lenient(s.compat.GetMetadata, "sourceId", "nodeTag")),
-
-		web.Admin.Post("/backpressure/enable", web.Lenient(s.compat.Pressure(true), "sourceId")),
-		web.Admin.Post("/backpressure/disable", web.Lenient(s.compat.Pressure(false), "sourceId")),
-		web.Admin.Post("/backpressure/nodeEnable", web.Lenient(s.compat.NodePressure(true), "nodeTag")),
-		web.Admin.Post("/backpressure/nodeDisable", web.Lenient(s.compat.NodePressure(false), "nodeTag")),
-		web.Admin.Post("/backpressure/instanceEnable", web.Lenient(s.compat.InstancePressure(true), "framedb")),
-		web.Admin.Post("/backpressure/instanceDisable", web.Lenient(s.compat.InstancePressure(false), "framedb")),
-
-		web.Reader.Get("/nodes/getNodes", s.compat.GetNodes),
-		web.Admin.Post("/nodes/labelFramedbNode", web.Lenient(s.compat.LabelNode, "nodeName", "framedbName")),
-		web.Admin.Post("/nodes/unlabelFramedbNode", web.Lenient(s.compat.UnlabelNode, "nodeName")),
-		web.Reader.Post("/nodes/getFramedbPods", web.Lenient(s.compat.GetPods, "nodeName")),
-		web.Reader.Post("/nodes/getFramedbNodes", web.Lenient(s.compat.GetFramedbNodes, "nodeTag")),
-
-		web.Reader.Get("/framedb/persistent-instances", s.compat.ListStorage),
-		web.Admin.Post("/framedb/persistent-instances", web.LenientExcept(compat.CreateStorageFields(), s.compat.CreateStorage, "framedb_id")),
-		web.Reader.Get("/framedb/persistent-instances/:framedb_id", s.compat.GetStorage),
-		web.Admin.Delete("/framedb/persistent-instances/:framedb_id", s.compat.RemoveStorage),
-		web.Admin.Post("/framedb/persistent-instances/:framedb_id/update", web.LenientExcept(compat.UpdateStorageFields(), s.compat.UpdateStorage)),
-		web.Reader.Get("/framedb/instances", s.compat.ListMemory),
-		web.Admin.Post("/framedb/instances", web.LenientExcept(compat.CreateClusterFields(), s.compat.CreateMemory, "framedb_id")),
-		web.Reader.Get("/framedb/instances/:framedb_id", s.compat.GetMemory),
-		web.Admin.Delete("/framedb/instances/:framedb_id", s.compat.RemoveMemory),
-		web.Admin.Post("/framedb/instances/:framedb_id/config", s.compat.ConfigMemory()),
-		web.Admin.Post("/framedb/instances/:framedb_id/update", s.compat.ConfigMemory()),
+		web.Reader.Get("/framedb/persistent-instances", compat.ListStorage),
+		web.Admin.Post("/framedb/persistent-instances", web.LenientExcept(configapi.CreateStorageFields(), compat.CreateStorage, "framedb_id")),
+		web.Reader.Get("/framedb/persistent-instances/:framedb_id", compat.GetStorage),
+		web.Admin.Delete("/framedb/persistent-instances/:framedb_id", compat.RemoveStorage),
+		web.Admin.Post("/framedb/persistent-instances/:framedb_id/update", web.LenientExcept(configapi.UpdateStorageFields(), compat.UpdateStorage)),
+		web.Reader.Get("/framedb/instances", compat.ListMemory),
+		web.Admin.Post("/framedb/instances", web.LenientExcept(configapi.CreateClusterFields(), compat.CreateMemory, "framedb_id")),
+		web.Reader.Get("/framedb/instances/:framedb_id", compat.GetMemory),
+		web.Admin.Delete("/framedb/instances/:framedb_id", compat.RemoveMemory),
+		web.Admin.Post("/framedb/instances/:framedb_id/config", compat.ConfigMemory()),
+		web.Admin.Post("/framedb/instances/:framedb_id/update", compat.ConfigMemory()),
 	}
 	for i := range routes {
-		routes[i] = compat.Dialect(routes[i])
+		routes[i] = configapi.Dialect(routes[i])
+	}
+	return routes
+}
+
+// compatRoutingRoutes is the same for its routing service.
+func (s *Server) compatRoutingRoutes() []web.Route {
+	compat := s.routing.Compat
+	routes := []web.Route{
+		web.Reader.Post("/discovery/getMaster", web.Lenient(compat.GetMaster, "framedb_id")),
+		web.Reader.Post("/discovery/getSlaves", web.Lenient(compat.GetSlaves, "framedb_id")),
+		web.Reader.Post("/discovery/getClusterInfo", web.Lenient(compat.Topology, "framedb_id")),
+		web.Reader.Post("/discovery/getClusterMaster", web.Lenient(compat.ClusterMaster, "clusterName")),
+
+		web.Reader.Post("/routing/getMapping", web.Lenient(compat.GetMapping, "sourceId")),
+		web.Admin.Post("/routing/createMapping", web.LenientExcept(routingapi.MappingFields(), compat.CreateMapping, "sourceId", "nodeTag")),
+		web.Admin.Post("/routing/removeMapping", web.Lenient(compat.RemoveMapping, "sourceId", "nodeTag")),
+		web.Admin.Post("/routing/updateMapping", web.Lenient(compat.UpdateMapping, "sourceId", "nodeTag")),
+		web.Reader.Post("/routing/getSourcesByInstance", web.Lenient(compat.SourcesByInstance, "framedb")),
+		web.Reader.Post("/routing/getSourcesByNode", web.Lenient(compat.SourcesByNode, "nodeTag")),
+		web.Admin.Post("/routing/reassignInstance", web.Lenient(compat.ReassignInstance, "nodeTag", "framedb")),
+		web.Admin.Post("/routing/reassignSource", web.LenientExcept(routingapi.MappingFields(), compat.ReassignSource, "sourceId", "nodeTag", "framedb")),
+		web.Admin.Post("/routing/ressignSource", web.LenientExcept(routingapi.MappingFields(), compat.ReassignSource, "sourceId", "nodeTag", "framedb")), // sic
+		web.Reader.Post("/routing/getLeastAssignedInstance", web.Lenient(compat.LeastAssigned, "nodeTag")),
+		web.Reader.Post("/routing/getMaxAssignedInstance", web.Lenient(compat.MaxAssigned, "nodeTag")),
+		web.Admin.Post("/routing/updateMetadata", web.LenientExcept(routingapi.MappingFields(), compat.UpdateMetadata, "sourceId", "nodeTag", "metadata")),
+		web.Reader.Post("/routing/getMappingMetadata", web.Lenient(compat.GetMetadata, "sourceId", "nodeTag")),
+
+		web.Admin.Post("/backpressure/enable", web.Lenient(compat.Pressure(true), "sourceId")),
+		web.Admin.Post("/backpressure/disable", web.Lenient(compat.Pressure(false), "sourceId")),
+		web.Admin.Post("/backpressure/nodeEnable", web.Lenient(compat.NodePressure(true), "nodeTag")),
+		web.Admin.Post("/backpressure/nodeDisable", web.Lenient(compat.NodePressure(false), "nodeTag")),
+		web.Admin.Post("/backpressure/instanceEnable", web.Lenient(compat.InstancePressure(true), "framedb")),
+		web.Admin.Post("/backpressure/instanceDisable", web.Lenient(compat.InstancePressure(false), "framedb")),
+	}
+	for i := range routes {
+		routes[i] = web.Dialect(routes[i])
 	}
 	return routes
 }
@@ -97,44 +108,44 @@ func (s *Server) v1Routes() []web.Route {
 	}
 
 	return []web.Route{
-		web.Reader.Get("/v1/clusters", s.control.Reads(s.resources.ListClusters, wire.TableClusters)).Narrow(web.AnyScope),
-		web.Admin.Post("/v1/clusters", web.Strict(s.resources.CreateCluster, "name", "node_tag", "replicas", "quorum")),
-		web.Reader.Get("/v1/clusters/:name", s.control.Reads(s.resources.GetCluster, wire.TableClusters)),
-		web.Admin.Patch("/v1/clusters/:name", web.Strict(s.resources.UpdateCluster)),
-		web.Admin.Delete("/v1/clusters/:name", s.resources.RemoveCluster),
-		web.Reader.Get("/v1/clusters/:name/topology", s.resources.Topology),
+		web.Reader.Get("/v1/clusters", s.control.Reads(s.config.ListClusters, wire.TableClusters)).Narrow(web.AnyScope),
+		web.Admin.Post("/v1/clusters", web.Strict(s.config.CreateCluster, "name", "node_tag", "replicas", "quorum")),
+		web.Reader.Get("/v1/clusters/:name", s.control.Reads(s.config.GetCluster, wire.TableClusters)),
+		web.Admin.Patch("/v1/clusters/:name", web.Strict(s.config.UpdateCluster)),
+		web.Admin.Delete("/v1/clusters/:name", s.config.RemoveCluster),
+		web.Reader.Get("/v1/clusters/:name/topology", s.routing.Topology),
 		web.Reader.Get("/v1/clusters/:name/usage", s.status.ClusterUsage),
-		web.Admin.Post("/v1/clusters/:name/sync", s.resources.SyncCluster).WithoutBody(),
-		web.Admin.Post("/v1/clusters/:name/failover", web.Strict(s.resources.FailoverCluster)),
+		web.Admin.Post("/v1/clusters/:name/sync", s.config.SyncCluster).WithoutBody(),
+		web.Admin.Post("/v1/clusters/:name/failover", web.Strict(s.config.FailoverCluster)),
 		web.Admin.Post("/v1/clusters/:name/sweep", web.Strict(s.frames.SweepCluster)),
-		web.Admin.Post("/v1/sync", web.Strict(s.resources.Sync, "adopt")),
+		web.Admin.Post("/v1/sync", web.Strict(s.config.Sync, "adopt")),
 
-		web.Reader.Get("/v1/instances", s.control.Reads(s.resources.ListInstances, wire.TableInstances, wire.TablePersistent)).Narrow(web.AnyScope),
-		web.Reader.Get("/v1/instances/:framedb_id", s.resources.GetInstance()),
+		web.Reader.Get("/v1/instances", s.control.Reads(s.routing.ListInstances, wire.TableInstances, wire.TablePersistent)).Narrow(web.AnyScope),
+		web.Reader.Get("/v1/instances/:framedb_id", s.routing.GetInstance()),
 
-		web.Reader.Get("/v1/storage", s.control.Reads(s.resources.ListStorage, wire.TablePersistent)).Narrow(web.AnyScope),
-		web.Admin.Post("/v1/storage", web.Strict(s.resources.CreateStorage, "framedb_id", "node_tag")),
-		web.Reader.Get("/v1/storage/:framedb_id", s.control.Reads(s.resources.GetStorage, wire.TablePersistent)),
-		web.Admin.Patch("/v1/storage/:framedb_id", web.Strict(s.resources.UpdateStorage)),
-		web.Admin.Post("/v1/storage/:framedb_id/move", web.Strict(s.resources.MoveStorage)),
-		web.Admin.Delete("/v1/storage/:framedb_id", s.resources.RemoveStorage),
+		web.Reader.Get("/v1/storage", s.control.Reads(s.config.ListStorage, wire.TablePersistent)).Narrow(web.AnyScope),
+		web.Admin.Post("/v1/storage", web.Strict(s.config.CreateStorage, "framedb_id", "node_tag")),
+		web.Reader.Get("/v1/storage/:framedb_id", s.control.Reads(s.config.GetStorage, wire.TablePersistent)),
+		web.Admin.Patch("/v1/storage/:framedb_id", web.Strict(s.config.UpdateStorage)),
+		web.Admin.Post("/v1/storage/:framedb_id/move", web.Strict(s.config.MoveStorage)),
+		web.Admin.Delete("/v1/storage/:framedb_id", s.config.RemoveStorage),
 
-		web.Reader.Get("/v1/buckets", s.resources.ListBuckets).Narrow(web.AnyScope),
-		web.Admin.Post("/v1/buckets", web.Strict(s.resources.CreateBucket, "name")),
-		web.Reader.Get("/v1/buckets/:name", s.resources.GetBucket),
-		web.Admin.Patch("/v1/buckets/:name", web.Strict(s.resources.UpdateBucket)),
-		web.Admin.Delete("/v1/buckets/:name", s.resources.RemoveBucket),
-		web.Admin.Post("/v1/buckets/:name/adopt", web.Strict(s.resources.AdoptBucket)),
+		web.Reader.Get("/v1/buckets", s.config.ListBuckets).Narrow(web.AnyScope),
+		web.Admin.Post("/v1/buckets", web.Strict(s.config.CreateBucket, "name")),
+		web.Reader.Get("/v1/buckets/:name", s.config.GetBucket),
+		web.Admin.Patch("/v1/buckets/:name", web.Strict(s.config.UpdateBucket)),
+		web.Admin.Delete("/v1/buckets/:name", s.config.RemoveBucket),
+		web.Admin.Post("/v1/buckets/:name/adopt", web.Strict(s.config.AdoptBucket)),
 		web.Admin.Post("/v1/buckets/:name/check", s.objects.CheckBucket).WithoutBody(),
 		web.Reader.Post("/v1/buckets/:name/warm", s.objects.Warm).WithoutBody().Narrow(objectapi.BucketInPath),
 		web.Reader.Get("/v1/buckets/:name/watch", s.objects.Watch).Narrow(objectapi.BucketInPath),
-		web.Admin.Post("/v1/buckets/:name/links", web.Strict(s.resources.CreateLink, "folder", "origin")),
-		web.Admin.Delete("/v1/buckets/:name/links", s.resources.RemoveLink),
+		web.Admin.Post("/v1/buckets/:name/links", web.Strict(s.config.CreateLink, "folder", "origin")),
+		web.Admin.Delete("/v1/buckets/:name/links", s.config.RemoveLink),
 		web.Writer.Post("/v1/buckets/:name/scan", web.Strict(s.objects.ScanLinks)),
-		web.Admin.Post(control.CheckOriginPath, web.Strict(s.resources.CheckOrigin, "folder", "origin")),
+		web.Admin.Post(control.CheckOriginPath, web.Strict(s.config.CheckOrigin, "folder", "origin")),
 		web.Admin.Post(keyloan.Path, s.jobs.BorrowKeys).WithoutBody(),
-		web.Reader.Get("/v1/directories", s.resources.FindDirectory),
-		web.Admin.Post("/v1/directories", web.Strict(s.resources.LinkDirectory, "path", "file_id")),
+		web.Reader.Get("/v1/directories", s.config.FindDirectory),
+		web.Admin.Post("/v1/directories", web.Strict(s.config.LinkDirectory, "path", "file_id")),
 
 		web.Reader.Get("/v1/ingestions", s.control.Reads(s.ingest.ListIngestions, wire.TableIngestions)),
 		web.Reader.Get("/v1/ingestions/:source", s.control.Reads(s.ingest.GetIngestion, wire.TableIngestions)),
@@ -152,12 +163,12 @@ func (s *Server) v1Routes() []web.Route {
 		web.Reader.Get("/v1/ingest", s.ingest.IngestStatus).Narrow(web.SourcesInQuery),
 		web.Writer.Post("/v1/ingest/:source", s.ingest.Ingest).Narrow(web.SourceInPath),
 
-		web.Reader.Get("/v1/sources", s.control.Reads(s.resources.ListSources, wire.TableMappings)).Narrow(web.PrefixInQuery),
-		web.Reader.Get("/v1/sources/:source", s.control.Reads(s.resources.GetSource, wire.TableMappings, wire.TableInstances)).Narrow(web.SourceInPath),
-		web.Admin.Post("/v1/sources/:source/mappings", web.Quick(configapi.PlainMapping, s.resources.CreateMapping, "node_tag")),
-		web.Admin.Patch("/v1/sources/:source/mappings/:tag", web.Strict(s.resources.UpdateMapping)),
-		web.Admin.Delete("/v1/sources/:source/mappings/:tag", s.resources.RemoveMapping),
-		web.Reader.Get("/v1/balance", s.resources.PlanBalance),
+		web.Reader.Get("/v1/sources", s.control.Reads(s.routing.ListSources, wire.TableMappings)).Narrow(web.PrefixInQuery),
+		web.Reader.Get("/v1/sources/:source", s.control.Reads(s.routing.GetSource, wire.TableMappings, wire.TableInstances)).Narrow(web.SourceInPath),
+		web.Admin.Post("/v1/sources/:source/mappings", web.Quick(routingapi.PlainMapping, s.routing.CreateMapping, "node_tag")),
+		web.Admin.Patch("/v1/sources/:source/mappings/:tag", web.Strict(s.routing.UpdateMapping)),
+		web.Admin.Delete("/v1/sources/:source/mappings/:tag", s.routing.RemoveMapping),
+		web.Reader.Get("/v1/balance", s.routing.PlanBalance),
 
 		web.Reader.Get("/v1/frames/:source", s.frames.ListFrames).Narrow(web.SourceInPath),
 		web.Reader.Get("/v1/frames/:source/picture", s.frames.Picture).Narrow(web.SourceInPath),
@@ -228,20 +239,20 @@ func (s *Server) v1Routes() []web.Route {
 		web.Admin.Post("/v1/framedbs/:framedb_id/backups/:backup/restore", web.Strict(s.objects.RestoreBackup, "target")),
 		web.Admin.Post("/v1/framedbs/:framedb_id/backups/:backup/verify", web.Strict(s.objects.VerifyBackup, "target")),
 
-		web.Reader.Get("/v1/nodes", s.control.Reads(s.resources.ListNodes, wire.TableNodes)),
-		web.Admin.Put("/v1/nodes/:name/label", web.Strict(s.resources.LabelNode, "label")),
-		web.Reader.Get("/v1/nodes/:name/drain", s.resources.DrainStatus),
-		web.Admin.Put("/v1/nodes/:name/drain", web.Strict(s.resources.DrainNode, "draining")),
-		web.Admin.Delete("/v1/nodes/:name", s.resources.RemoveNode),
+		web.Reader.Get("/v1/nodes", s.control.Reads(s.config.ListNodes, wire.TableNodes)),
+		web.Admin.Put("/v1/nodes/:name/label", web.Strict(s.config.LabelNode, "label")),
+		web.Reader.Get("/v1/nodes/:name/drain", s.config.DrainStatus),
+		web.Admin.Put("/v1/nodes/:name/drain", web.Strict(s.config.DrainNode, "draining")),
+		web.Admin.Delete("/v1/nodes/:name", s.config.RemoveNode),
 
-		web.Reader.Get("/v1/raft", s.resources.RaftStatus),
-		web.Admin.Post("/v1/raft/transfer", web.Strict(s.resources.TransferLeadership)),
+		web.Reader.Get("/v1/raft", s.config.RaftStatus),
+		web.Admin.Post("/v1/raft/transfer", web.Strict(s.config.TransferLeadership)),
 
-		web.Admin.Get("/v1/tokens", s.resources.ListTokens),
-		web.Admin.Post("/v1/tokens", web.Strict(s.resources.CreateToken, "name", "role")),
-		web.Admin.Delete("/v1/tokens/:name", s.resources.RemoveToken),
-		web.Anyone.Post("/v1/tokens/:name/withdraw", s.resources.WithdrawToken).OnlyForAgents(),
-		web.Reader.Post("/v1/login", s.resources.Login).WithoutBody().Narrow(web.AnyScope).ForConsumers(),
+		web.Admin.Get("/v1/tokens", s.config.ListTokens),
+		web.Admin.Post("/v1/tokens", web.Strict(s.config.CreateToken, "name", "role")),
+		web.Admin.Delete("/v1/tokens/:name", s.config.RemoveToken),
+		web.Anyone.Post("/v1/tokens/:name/withdraw", s.config.WithdrawToken).OnlyForAgents(),
+		web.Reader.Post("/v1/login", s.config.Login).WithoutBody().Narrow(web.AnyScope).ForConsumers(),
 	}
 }
 
@@ -269,8 +280,8 @@ func (s *Server) agentRoutes() []web.Route {
 		web.Reader.Get("/v1/inputs", s.status.Inputs),
 		web.Reader.Get("/v1/newest", s.status.Newest).Narrow(web.SourcesOrAllowed),
 		web.Reader.Get("/v1/session", s.status.Session).Narrow(web.AnyScope).ForConsumers(),
-		web.Reader.Get("/v1/events", s.resources.Events),
-		web.Anyone.Get("/v1/credentials", s.resources.Credentials),
+		web.Reader.Get("/v1/events", s.config.Events),
+		web.Anyone.Get("/v1/credentials", s.config.Credentials),
 		web.Anyone.Get("/v1/framedbs/:framedb_id/bodies/:body", s.bodies.GetBody).OnlyForAgents(),
 		web.Anyone.Get("/v1/framedbs/:framedb_id/folder", s.bodies.GetFolder).OnlyForAgents(),
 		web.Anyone.Put("/v1/framedbs/:framedb_id/bodies/:body", s.bodies.PutBody).OnlyForAgents(),

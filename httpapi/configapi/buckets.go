@@ -14,7 +14,7 @@ import (
 
 func (s *Service) ListBuckets(c *gin.Context) (web.Reply, error) {
 	var rows []*wire.PersistentInstance
-	for _, p := range allowedStorage(web.ScopeOf(c), s.cfg.Store.View().PersistentInstances()) {
+	for _, p := range web.ScopeOf(c).AllowedStorage(s.cfg.Store.View().PersistentInstances()) {
 		if p.Bodies != nil {
 			rows = append(rows, p)
 		}

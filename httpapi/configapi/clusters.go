@@ -77,19 +77,6 @@ func (s *Service) RemoveCluster(c *gin.Context) (web.Reply, error) {
 	return web.Reply{Body: res}, err
 }
 
-func (s *Service) Topology(c *gin.Context) (web.Reply, error) {
-	name, err := web.PathName[wire.ClusterName](c, "name")
-	if err != nil {
-		return web.Reply{}, err
-	}
-	v := s.cfg.Store.View()
-	if _, err := control.ClusterIn(v, name); err != nil {
-		return web.Reply{}, err
-	}
-	topology, err := s.cfg.Control.Topology(c.Request.Context(), v, name)
-	return web.Reply{Body: topology}, err
-}
-
 func (s *Service) SyncCluster(c *gin.Context) (web.Reply, error) {
 	name, err := web.PathName[wire.ClusterName](c, "name")
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/web"
+	"github.com/framedb/framedb/httpapi/web/webtest"
 )
 
 // FuzzQuery: numbers and waits stay in their bounds.
@@ -29,5 +30,16 @@ func FuzzQuery(f *testing.F) {
 		if tables, err := tablesOf(q); err == nil && strings.Contains(raw, "table=") && len(tables) == 0 && q.Has("table") {
 			t.Errorf("%q: no table", raw)
 		}
+	})
+}
+
+func FuzzDecode(f *testing.F) {
+	webtest.AddBodies(f)
+	f.Fuzz(func(t *testing.T, body []byte) {
+		webtest.DecodeBoth[wire.CreateCluster](t, body, "name", "node_tag", "replicas", "quorum")
+		webtest.DecodeBoth[wire.UpdateCluster](t, body)
+		webtest.DecodeBoth[wire.DecrementFrames](t, body, "decrements")
+		webtest.DecodeBoth[clusterListRequest](t, body, "clusterList")
+		webtest.DecodeBoth[createClustersRequest](t, body, "clusterPrefix")
 	})
 }

@@ -55,7 +55,7 @@ func (s *Service) RemoveNode(c *gin.Context) (web.Reply, error) {
 	if !found {
 		return web.Reply{Body: wire.Node{Name: name, Tags: []wire.NodeTag{}}}, s.cfg.Raft.Forget(c.Request.Context(), name)
 	}
-	if err := s.checkCurrent(c, func(v *state.View) error { return s.checkHasNoData(v, name) }); err != nil {
+	if err := s.cfg.Control.CheckCurrent(c, func(v *state.View) error { return s.checkHasNoData(v, name) }); err != nil {
 		return web.Reply{}, err
 	}
 	clearing := func(names ...wire.ClusterName) error {

@@ -13,7 +13,7 @@ import (
 func (s *Service) ListStorage(c *gin.Context) (control.ViewQuery, error) {
 	scope := web.ScopeOf(c)
 	return func(v *state.View) (any, error) {
-		return web.RowsIn(s.cfg.Control.Outage(v).AllStorage(allowedStorage(scope, v.PersistentInstances()))), nil
+		return web.RowsIn(s.cfg.Control.Outage(v).AllStorage(scope.AllowedStorage(v.PersistentInstances()))), nil
 	}, nil
 }
 

@@ -3,6 +3,8 @@ package control
 import (
 	"context"
 
+	"github.com/gin-gonic/gin"
+
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/web"
@@ -138,4 +140,29 @@ func (s *Service) ViewOfSource(ctx context.Context, source wire.SourceID, tag wi
 		_, mapped := v.Mapping(source, tag)
 		return mapped
 	})
+}
+
+// CheckCurrent runs a check, and catches up with the leader before it believes a failure.
+func (s *Service) CheckCurrent(c *gin.Context, check func(*state.View) error) error {
+	if check(s.cfg.Store.View()) == nil {
+		return nil
+	}
+	return check(s.CurrentView(c))
+}
+
+// CurrentView catches up with the leader, if there is one. A follower may not have seen the
+// caller's previous change yet.
+func (s *Service) CurrentView(c *gin.Context) *state.View {
+	return s.ViewWith(c.Request.Context(), func(*state.View) bool { return false })
+}
+
+// CheckTag rejects a malformed tag, and one that no cluster or node carries.
+func CheckTag(v *state.View, tag wire.NodeTag) error {
+	if err := web.Check("nodeTag", tag); err != nil {
+		return err
+	}
+	if len(v.ClustersOnTag(tag)) == 0 && len(v.NodesWithTag(tag)) == 0 {
+		return wire.InField("nodeTag", wire.Errorf(wire.CodeNotFound, "no node and no cluster carries %q", tag))
+	}
+	return nil
 }

@@ -243,3 +243,8 @@ func BriefOnly(c *gin.Context, _ *Scope) error {
 	}
 	return nil
 }
+
+// AllowedStorage removes the instances that a narrow token may not use from a list, in place.
+func (s *Scope) AllowedStorage(list []*wire.PersistentInstance) []*wire.PersistentInstance {
+	return slices.DeleteFunc(list, func(p *wire.PersistentInstance) bool { return s.Instance(p.ID) != nil })
+}

@@ -1,5 +1,5 @@
-// Package configapi serves the v1 routes for what the store holds: clusters, instances,
-// storage, sources, nodes, Raft, tokens, credentials and events.
+// Package configapi serves the config service: clusters, storage, buckets, nodes, Raft, tokens,
+// credentials and events. Service has the v1 routes, and Compat those of the first FrameDB.
 package configapi
 
 import (
@@ -13,16 +13,18 @@ import (
 
 // Config configures a Service. Fields that httpapi.Config has too are described there.
 type Config struct {
-	Node     wire.NodeName
-	Driver   string
-	Password string
-	Store    control.Store
-	Raft     Raft
-	Web      *web.Server
-	Tokens   *web.Tokens
-	Control  *control.Service
-	Planner  *placement.Planner
-	Stopping context.Context
+	Node      wire.NodeName
+	Driver    string
+	Namespace string
+	Nodes     control.Nodes
+	Password  string
+	Store     control.Store
+	Raft      Raft
+	Web       *web.Server
+	Tokens    *web.Tokens
+	Control   *control.Service
+	Planner   *placement.Planner
+	Stopping  context.Context
 	// Usage returns the bytes of a persistent instance.
 	Usage func(context.Context, wire.FrameDBID) (int64, error)
 
@@ -33,10 +35,11 @@ type Config struct {
 
 // Service has the handlers, which the table of routes in package httpapi names.
 type Service struct {
-	cfg Config
+	cfg    Config
+	Compat *Compat
 }
 
 // New returns a Service; it starts nothing.
 func New(cfg Config) *Service {
-	return &Service{cfg: cfg}
+	return &Service{cfg: cfg, Compat: &Compat{cfg: cfg}}
 }

@@ -1,4 +1,4 @@
-package configapi
+package routingapi
 
 import (
 	"slices"
@@ -21,7 +21,7 @@ func (s *Service) ListInstances(c *gin.Context) (control.ViewQuery, error) {
 	scope := web.ScopeOf(c)
 	return func(v *state.View) (any, error) {
 		memory := slices.DeleteFunc(instancesIn(v, cluster), func(i *wire.Instance) bool { return scope.Instance(i.ID) != nil })
-		storage := allowedStorage(scope, v.PersistentInstances())
+		storage := scope.AllowedStorage(v.PersistentInstances())
 		outage := s.cfg.Control.Outage(v)
 		return web.Rows(func(yield func(any) bool) {
 			for _, i := range memory {
@@ -36,11 +36,6 @@ func (s *Service) ListInstances(c *gin.Context) (control.ViewQuery, error) {
 			}
 		}), nil
 	}, nil
-}
-
-// allowedStorage removes the instances that a narrow token may not use from a list, in place.
-func allowedStorage(scope *web.Scope, list []*wire.PersistentInstance) []*wire.PersistentInstance {
-	return slices.DeleteFunc(list, func(p *wire.PersistentInstance) bool { return scope.Instance(p.ID) != nil })
 }
 
 func instancesIn(v *state.View, cluster wire.ClusterName) []*wire.Instance {
@@ -80,4 +75,17 @@ func (s *Service) queryInstance(c *gin.Context) (control.ViewQuery, error) {
 		}
 		return s.cfg.Control.Resolved(outage.Member(i)), nil
 	}, err
+}
+
+func (s *Service) Topology(c *gin.Context) (web.Reply, error) {
+	name, err := web.PathName[wire.ClusterName](c, "name")
+	if err != nil {
+		return web.Reply{}, err
+	}
+	v := s.cfg.Store.View()
+	if _, err := control.ClusterIn(v, name); err != nil {
+		return web.Reply{}, err
+	}
+	topology, err := s.cfg.Control.Topology(c.Request.Context(), v, name)
+	return web.Reply{Body: topology}, err
 }

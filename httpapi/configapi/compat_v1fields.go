@@ -1,4 +1,4 @@
-package compat
+package configapi
 
 import (
 	"github.com/framedb/framedb/client/wire"
@@ -22,9 +22,4 @@ func CreateStorageFields() web.Refused { return web.FieldsOf[wire.CreateStorage]
 // UpdateStorageFields is the same for the route that changes a persistent instance.
 func UpdateStorageFields() web.Refused {
 	return web.FieldsOf[wire.UpdateStorage]("PATCH /v1/storage/ID")
-}
-
-// MappingFields is the same for the routes that create or change a mapping.
-func MappingFields() web.Refused {
-	return web.FieldsOf[wire.CreateMapping]("/v1/sources/SOURCE/mappings")
 }

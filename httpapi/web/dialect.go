@@ -1,18 +1,16 @@
-package compat
+package web
 
 import (
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/gin-gonic/gin"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/httpapi/web"
 )
 
-// envelope is the first FrameDB's format of a successful response.
-type envelope struct {
+// Envelope is the first FrameDB's format of a successful response.
+type Envelope struct {
 	Success bool `json:"success"`
 	Result  any  `json:"result"`
 	// Data repeats a Result that is a list, and Port repeats an instance's port. Clients of
@@ -23,30 +21,16 @@ type envelope struct {
 	Warnings []string `json:"warnings,omitempty"`
 }
 
-// wrap puts an answer into its envelope.
-func wrap(c *gin.Context, body any) envelope {
-	e := envelope{Success: true, Result: body, Warnings: ignoredFieldWarnings(c)}
-	if strings.HasPrefix(c.FullPath(), web.FramedbPrefix) {
-		switch body := body.(type) {
-		case []memoryInfo, []storageInfo:
-			e.Data = body
-		case memoryInfo:
-			e.Port = body.Port
-		case storageInfo:
-			e.Port = body.port()
-		}
-	}
-	return e
-}
-
 func ignoredFieldWarnings(c *gin.Context) (warnings []string) {
-	for _, field := range web.IgnoredFields(c) {
+	for _, field := range IgnoredFields(c) {
 		warnings = append(warnings, fmt.Sprintf("the field %q is unknown here, and has no effect", field))
 	}
 	return warnings
 }
 
-// fieldSpelling maps field names in the store's errors to the first FrameDB's spelling.
+// InDialect gives the field of one of the store's errors the first FrameDB's spelling.
+func InDialect(err error) *wire.Error { return Respell(err, fieldSpelling) }
+
 var fieldSpelling = map[string]string{
 	"name":      "clusterName",
 	"node_tag":  "nodeTag",
@@ -57,15 +41,15 @@ var fieldSpelling = map[string]string{
 
 // Dialect gives a route the first FrameDB's conventions: a result is wrapped in an envelope,
 // and an error uses that version's field names.
-func Dialect(r web.Route) web.Route {
+func Dialect(r Route) Route {
 	handle := r.Handle
 	r.Compat = true
-	r.Handle = func(c *gin.Context) (web.Reply, error) {
+	r.Handle = func(c *gin.Context) (Reply, error) {
 		rep, err := handle(c)
 		if e, coded := errors.AsType[*wire.Error](err); coded && e.Code != wire.CodeUnknownField { // the caller has spelled that field
-			return web.Reply{}, web.Respell(err, fieldSpelling)
+			return Reply{}, InDialect(err)
 		}
-		rep.Body = wrap(c, rep.Body)
+		rep.Body = &Envelope{Success: true, Result: rep.Body, Warnings: ignoredFieldWarnings(c)}
 		return rep, err
 	}
 	return r

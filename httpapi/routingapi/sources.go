@@ -1,4 +1,4 @@
-package configapi
+package routingapi
 
 import (
 	"encoding/json"
@@ -119,7 +119,7 @@ func (s *Service) UpdateMapping(c *gin.Context, in *wire.UpdateMapping) (web.Rep
 	case in.Cluster != "" && in.Metadata != nil:
 		return web.Reply{}, wire.InField("metadata", wire.Errorf(wire.CodeInvalidArgument, "give a cluster or metadata, not both"))
 	case in.Cluster != "":
-		if err := s.checkCurrent(c, func(v *state.View) error { return s.cfg.Planner.CheckMove(v, source, tag, in.Cluster) }); err != nil {
+		if err := s.cfg.Control.CheckCurrent(c, func(v *state.View) error { return s.cfg.Planner.CheckMove(v, source, tag, in.Cluster) }); err != nil {
 			return web.Reply{}, err
 		}
 		if err := s.cfg.Control.PrepareMove(c, source, tag, in.Cluster); err != nil {

@@ -1,4 +1,4 @@
-package compat
+package configapi
 
 import (
 	"context"
@@ -34,7 +34,7 @@ type clusterInfo struct {
 
 // infoOf describes a cluster. It asks Sentinel for the master's port, and uses the last
 // known port if no Sentinel responds within control.roleLookupTimeout.
-func (s *Service) infoOf(ctx context.Context, c *wire.Cluster) clusterInfo {
+func (s *Compat) infoOf(ctx context.Context, c *wire.Cluster) clusterInfo {
 	v := s.cfg.Store.View()
 	c = s.cfg.Control.Outage(v).Cluster(c)
 	members := v.InstancesOf(c.Name)

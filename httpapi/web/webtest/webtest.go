@@ -1,4 +1,5 @@
-package compat
+// Package webtest has the checks that the fuzz tests of several areas share.
+package webtest
 
 import (
 	"encoding/json"
@@ -10,9 +11,9 @@ import (
 	"github.com/framedb/framedb/httpapi/web"
 )
 
-// decodeBoth decodes a body in both dialects. Neither may panic or return an unexpected code,
+// DecodeBoth decodes a body in both dialects. Neither may panic or return an unexpected code,
 // and lenient must give the same result for every body that strict accepts.
-func decodeBoth[In any](t *testing.T, body []byte, need ...string) {
+func DecodeBoth[In any](t *testing.T, body []byte, need ...string) {
 	strict, lenient := web.NewDecoder[In](true, need), web.NewDecoder[In](false, need)
 	var s, l In
 	strictErr, lenientErr := strict.Decode(body, &s), lenient.Decode(body, &l)
@@ -43,7 +44,8 @@ func decodeBoth[In any](t *testing.T, body []byte, need ...string) {
 	}
 }
 
-func FuzzDecode(f *testing.F) {
+// AddBodies adds the seeds for DecodeBoth.
+func AddBodies(f *testing.F) {
 	for _, seed := range []string{
 		`{}`, `{"name":"a","node_tag":"n","replicas":3,"quorum":2}`, `{"name":null}`, `{"a":1,"a":2}`, ` {"x":[{"y":"\u00e9\"\\"}]} `,
 		`{"decrements":[{"key":"k","by":1,"sizes":["8x8"]},null]}`, `{"metadata":{"a":[1,2,{"b":"}"}]}}`, "", "[", `{"a":1e400}`, `{"by":-0}`,
@@ -51,13 +53,4 @@ func FuzzDecode(f *testing.F) {
 	} {
 		f.Add([]byte(seed))
 	}
-	f.Fuzz(func(t *testing.T, body []byte) {
-		decodeBoth[wire.CreateCluster](t, body, "name", "node_tag", "replicas", "quorum")
-		decodeBoth[wire.UpdateCluster](t, body)
-		decodeBoth[wire.DecrementFrames](t, body, "decrements")
-		decodeBoth[wire.CreateMapping](t, body, "node_tag")
-		decodeBoth[mappingRequest](t, body, "sourceId", "nodeTag")
-		decodeBoth[clusterListRequest](t, body, "clusterList")
-		decodeBoth[createClustersRequest](t, body, "clusterPrefix")
-	})
 }

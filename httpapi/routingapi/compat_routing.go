@@ -1,4 +1,4 @@
-package compat
+package routingapi
 
 import (
 	"encoding/json"
@@ -48,7 +48,7 @@ type mappingInfo struct {
 }
 
 // mappingInfoOf describes a source's mappings. The lists are empty for an unmapped source.
-func (s *Service) mappingInfoOf(v *state.View, source wire.SourceID) mappingInfo {
+func (s *Compat) mappingInfoOf(v *state.View, source wire.SourceID) mappingInfo {
 	mappings := v.MappingsOf(source)
 	info := mappingInfo{
 		Source:   source,
@@ -65,14 +65,14 @@ func (s *Service) mappingInfoOf(v *state.View, source wire.SourceID) mappingInfo
 
 // dnsNamespace returns the Kubernetes namespace of the clusters' services, or "" outside
 // Kubernetes.
-func (s *Service) dnsNamespace() string {
+func (s *Compat) dnsNamespace() string {
 	if s.cfg.Driver != "kubernetes" {
 		return ""
 	}
 	return s.cfg.Namespace
 }
 
-func (s *Service) GetMapping(c *gin.Context, in *sourceRequest) (web.Reply, error) {
+func (s *Compat) GetMapping(c *gin.Context, in *sourceRequest) (web.Reply, error) {
 	if err := web.Check("sourceId", in.Source); err != nil {
 		return web.Reply{}, err
 	}
@@ -88,14 +88,14 @@ func (in *mappingRequest) check() error {
 }
 
 // changeMapping proposes a change and responds with the source's resulting mappings.
-func (s *Service) changeMapping(c *gin.Context, source wire.SourceID, cmd state.Command) (web.Reply, error) {
+func (s *Compat) changeMapping(c *gin.Context, source wire.SourceID, cmd state.Command) (web.Reply, error) {
 	if _, _, err := control.Propose[wire.Mapping](s.cfg.Control, c, cmd); err != nil {
 		return web.Reply{}, err
 	}
 	return web.OK(s.mappingInfoOf(s.cfg.Store.View(), source))
 }
 
-func (s *Service) CreateMapping(c *gin.Context, in *mappingRequest) (web.Reply, error) {
+func (s *Compat) CreateMapping(c *gin.Context, in *mappingRequest) (web.Reply, error) {
 	if err := in.check(); err != nil {
 		return web.Reply{}, err
 	}
@@ -115,21 +115,21 @@ func (s *Service) CreateMapping(c *gin.Context, in *mappingRequest) (web.Reply, 
 	return web.OK(s.mappingInfoOf(s.cfg.Store.View(), in.Source))
 }
 
-func (s *Service) RemoveMapping(c *gin.Context, in *mappingRequest) (web.Reply, error) {
+func (s *Compat) RemoveMapping(c *gin.Context, in *mappingRequest) (web.Reply, error) {
 	if err := in.check(); err != nil {
 		return web.Reply{}, err
 	}
 	return s.changeMapping(c, in.Source, state.RemoveMapping{Source: in.Source, NodeTag: in.NodeTag})
 }
 
-func (s *Service) UpdateMetadata(c *gin.Context, in *mappingRequest) (web.Reply, error) {
+func (s *Compat) UpdateMetadata(c *gin.Context, in *mappingRequest) (web.Reply, error) {
 	if err := in.check(); err != nil {
 		return web.Reply{}, err
 	}
 	return s.changeMapping(c, in.Source, state.UpdateMetadata{Source: in.Source, NodeTag: in.NodeTag, Metadata: in.Metadata})
 }
 
-func (s *Service) ReassignSource(c *gin.Context, in *reassignRequest) (web.Reply, error) {
+func (s *Compat) ReassignSource(c *gin.Context, in *reassignRequest) (web.Reply, error) {
 	if err := web.FirstError(web.Check("sourceId", in.Source), web.Check("nodeTag", in.NodeTag), web.Check("framedb", in.FrameDB)); err != nil {
 		return web.Reply{}, err
 	}
@@ -169,7 +169,7 @@ func (s *Service) ReassignSource(c *gin.Context, in *reassignRequest) (web.Reply
 
 // UpdateMapping asks Sentinel for the current master of a mapping's cluster, updates
 // the stored state, and responds with an address of that master.
-func (s *Service) UpdateMapping(c *gin.Context, in *mappingRequest) (web.Reply, error) {
+func (s *Compat) UpdateMapping(c *gin.Context, in *mappingRequest) (web.Reply, error) {
 	if err := in.check(); err != nil {
 		return web.Reply{}, err
 	}
@@ -197,7 +197,7 @@ func (s *Service) UpdateMapping(c *gin.Context, in *mappingRequest) (web.Reply, 
 	return web.OK(info)
 }
 
-func (s *Service) GetMetadata(c *gin.Context, in *mappingRequest) (web.Reply, error) {
+func (s *Compat) GetMetadata(c *gin.Context, in *mappingRequest) (web.Reply, error) {
 	if err := in.check(); err != nil {
 		return web.Reply{}, err
 	}
@@ -209,4 +209,9 @@ func (s *Service) GetMetadata(c *gin.Context, in *mappingRequest) (web.Reply, er
 		return web.OK(wire.NeverSet)
 	}
 	return web.OK(m.Metadata)
+}
+
+// MappingFields returns the fields of /v1 that the routes which create or change a mapping must not ignore.
+func MappingFields() web.Refused {
+	return web.FieldsOf[wire.CreateMapping]("/v1/sources/SOURCE/mappings")
 }

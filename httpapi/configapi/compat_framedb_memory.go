@@ -1,4 +1,4 @@
-package compat
+package configapi
 
 import (
 	"context"
@@ -65,7 +65,7 @@ func memberInfoOf(r wire.Resolved) memberInfo {
 
 // memoryInfoOf describes a cluster, using only the store. id is the cluster's name or the
 // ID of one of its members.
-func (s *Service) memoryInfoOf(v *state.View, id wire.FrameDBID, row *wire.Cluster) memoryInfo {
+func (s *Compat) memoryInfoOf(v *state.View, id wire.FrameDBID, row *wire.Cluster) memoryInfo {
 	outage := s.cfg.Control.Outage(v)
 	row = outage.Cluster(row)
 
@@ -87,7 +87,7 @@ func (s *Service) memoryInfoOf(v *state.View, id wire.FrameDBID, row *wire.Clust
 }
 
 // memoryInfoNow is like memoryInfoOf, but asks Sentinel for the current role.
-func (s *Service) memoryInfoNow(ctx context.Context, id wire.FrameDBID, row *wire.Cluster) memoryInfo {
+func (s *Compat) memoryInfoNow(ctx context.Context, id wire.FrameDBID, row *wire.Cluster) memoryInfo {
 	v := s.cfg.Store.View()
 	info := s.memoryInfoOf(v, id, row)
 	if i, err := control.MemberIn(v, id); err == nil {
@@ -97,7 +97,7 @@ func (s *Service) memoryInfoNow(ctx context.Context, id wire.FrameDBID, row *wir
 	return info
 }
 
-func (s *Service) ListMemory(c *gin.Context) (web.Reply, error) {
+func (s *Compat) ListMemory(c *gin.Context) (web.Reply, error) {
 	wanted, err := filterOf(c)
 	if err != nil {
 		return web.Reply{}, err
@@ -112,7 +112,7 @@ func (s *Service) ListMemory(c *gin.Context) (web.Reply, error) {
 	return web.OK(infos)
 }
 
-func (s *Service) CreateMemory(c *gin.Context, in *newMemory) (web.Reply, error) {
+func (s *Compat) CreateMemory(c *gin.Context, in *newMemory) (web.Reply, error) {
 	if err := web.Check("framedb_id", wire.ClusterName(in.ID)); err != nil { // cluster names have a lower length limit
 		return web.Reply{}, err
 	}
@@ -136,7 +136,7 @@ func (s *Service) CreateMemory(c *gin.Context, in *newMemory) (web.Reply, error)
 }
 
 // memoryAt returns the FrameDB ID in the path and the cluster that it belongs to.
-func (s *Service) memoryAt(c *gin.Context) (wire.FrameDBID, *wire.Cluster, error) {
+func (s *Compat) memoryAt(c *gin.Context) (wire.FrameDBID, *wire.Cluster, error) {
 	id, err := web.PathName[wire.FrameDBID](c, "framedb_id")
 	if err != nil {
 		return id, nil, err
@@ -150,7 +150,7 @@ func (s *Service) memoryAt(c *gin.Context) (wire.FrameDBID, *wire.Cluster, error
 	return id, row, err
 }
 
-func (s *Service) GetMemory(c *gin.Context) (web.Reply, error) {
+func (s *Compat) GetMemory(c *gin.Context) (web.Reply, error) {
 	id, row, err := s.memoryAt(c)
 	if err != nil {
 		return web.Reply{}, err
@@ -167,7 +167,7 @@ type removedMemory struct {
 
 // RemoveMemory removes the whole cluster, so it accepts a member's ID only if that is
 // the only member.
-func (s *Service) RemoveMemory(c *gin.Context) (web.Reply, error) {
+func (s *Compat) RemoveMemory(c *gin.Context) (web.Reply, error) {
 	p, cancel, err := s.cfg.Control.WaitContextOf(c)
 	if err != nil {
 		return web.Reply{}, err
@@ -205,7 +205,7 @@ type configBody struct {
 }
 
 // ConfigMemory changes parameters of Redis while it runs.
-func (s *Service) ConfigMemory() web.Handler {
+func (s *Compat) ConfigMemory() web.Handler {
 	decoder := web.NewDecoder[configBody](false, nil)
 	besideConfig := web.NewDecoder[configBody](false, nil).Refusing(UpdateClusterFields())
 	return func(c *gin.Context) (web.Reply, error) {
@@ -239,7 +239,7 @@ func (s *Service) ConfigMemory() web.Handler {
 	}
 }
 
-func (s *Service) applyConfig(c *gin.Context, config redisConfig, field string, metadata *json.RawMessage) (web.Reply, error) {
+func (s *Compat) applyConfig(c *gin.Context, config redisConfig, field string, metadata *json.RawMessage) (web.Reply, error) {
 	id, row, err := s.memoryAt(c)
 	if err != nil {
 		return web.Reply{}, err

@@ -1,4 +1,4 @@
-package compat
+package configapi
 
 import (
 	"encoding/json"
@@ -138,7 +138,7 @@ func (i storageInfo) port() (port int) {
 	return port
 }
 
-func (s *Service) storageInfoOf(p *wire.PersistentInstance) storageInfo {
+func (s *Compat) storageInfoOf(p *wire.PersistentInstance) storageInfo {
 	return storageInfo{
 		ID: p.ID, Node: p.Status.Node, NodeTag: p.NodeTag, Selector: map[string]wire.NodeTag{nodeLabel: p.NodeTag},
 		Size: p.StorageSize, Replication: p.Replicas, Params: p.Parameters, URL: s.storageURL(p),
@@ -153,14 +153,14 @@ const kubernetesDriver = "kubernetes"
 
 // storageURL returns the URL that the owner reported. On Kubernetes it falls back to the
 // URL that clients of the first FrameDB construct themselves and may compare.
-func (s *Service) storageURL(p *wire.PersistentInstance) string {
+func (s *Compat) storageURL(p *wire.PersistentInstance) string {
 	if p.Status.URL == "" && p.External == nil && !p.InAgentPod() && !p.HasCopies() && s.cfg.Driver == kubernetesDriver {
 		return fmt.Sprintf("mysql://%s.framedb-storage.svc.cluster.local:4000", p.ID)
 	}
 	return p.Status.URL
 }
 
-func (s *Service) ListStorage(c *gin.Context) (web.Reply, error) {
+func (s *Compat) ListStorage(c *gin.Context) (web.Reply, error) {
 	wanted, err := filterOf(c)
 	if err != nil {
 		return web.Reply{}, err
@@ -176,7 +176,7 @@ func (s *Service) ListStorage(c *gin.Context) (web.Reply, error) {
 	return web.OK(infos)
 }
 
-func (s *Service) GetStorage(c *gin.Context) (web.Reply, error) {
+func (s *Compat) GetStorage(c *gin.Context) (web.Reply, error) {
 	id, err := web.PathName[wire.FrameDBID](c, "framedb_id")
 	if err != nil {
 		return web.Reply{}, err
@@ -189,7 +189,7 @@ func (s *Service) GetStorage(c *gin.Context) (web.Reply, error) {
 	return web.OK(s.storageInfoOf(s.cfg.Control.Outage(v).Storage(row)))
 }
 
-func (s *Service) CreateStorage(c *gin.Context, in *newStorage) (web.Reply, error) {
+func (s *Compat) CreateStorage(c *gin.Context, in *newStorage) (web.Reply, error) {
 	if err := web.Check("framedb_id", in.ID); err != nil {
 		return web.Reply{}, err
 	}
@@ -222,7 +222,7 @@ func (s *Service) CreateStorage(c *gin.Context, in *newStorage) (web.Reply, erro
 	return web.OK(s.storageInfoOf(&row))
 }
 
-func (s *Service) UpdateStorage(c *gin.Context, in *storageParts) (web.Reply, error) {
+func (s *Compat) UpdateStorage(c *gin.Context, in *storageParts) (web.Reply, error) {
 	id, err := web.PathName[wire.FrameDBID](c, "framedb_id")
 	if err != nil {
 		return web.Reply{}, err
@@ -244,7 +244,7 @@ type removedStorage struct {
 	State string         `json:"state"` // "removed", or "removing" when the wait ended first
 }
 
-func (s *Service) RemoveStorage(c *gin.Context) (web.Reply, error) {
+func (s *Compat) RemoveStorage(c *gin.Context) (web.Reply, error) {
 	id, err := web.PathName[wire.FrameDBID](c, "framedb_id")
 	if err != nil {
 		return web.Reply{}, err

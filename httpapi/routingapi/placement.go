@@ -1,4 +1,4 @@
-package configapi
+package routingapi
 
 import (
 	"github.com/gin-gonic/gin"
@@ -12,7 +12,7 @@ import (
 // withCluster chooses the cluster of a new mapping that names none.
 func (s *Service) withCluster(c *gin.Context, cmd state.CreateMapping) (state.CreateMapping, error) {
 	if cmd.Cluster != "" {
-		return cmd, s.checkCurrent(c, func(v *state.View) error {
+		return cmd, s.cfg.Control.CheckCurrent(c, func(v *state.View) error {
 			if _, mapped := v.Mapping(cmd.Source, cmd.NodeTag); mapped {
 				return nil // the store answers, as below
 			}
@@ -22,7 +22,7 @@ func (s *Service) withCluster(c *gin.Context, cmd state.CreateMapping) (state.Cr
 
 	v := s.cfg.Store.View()
 	if cmd.Placed {
-		v = s.currentView(c)
+		v = s.cfg.Control.CurrentView(c)
 	}
 	if _, mapped := v.Mapping(cmd.Source, cmd.NodeTag); mapped {
 		return cmd, nil // the store refuses it, or repeats its answer to a retry
@@ -54,49 +54,9 @@ func (s *Service) PlanBalance(c *gin.Context) (web.Reply, error) {
 		return web.Reply{}, err
 	}
 
-	plan, err := s.cfg.Planner.Balance(c.Request.Context(), s.currentView(c), tag)
+	plan, err := s.cfg.Planner.Balance(c.Request.Context(), s.cfg.Control.CurrentView(c), tag)
 	if err == nil && complete {
 		err = plan.CheckComplete()
 	}
 	return web.Reply{Body: plan.Moves}, err
-}
-
-// DrainStatus lists the sources that still use a node, and the data that only it has.
-func (s *Service) DrainStatus(c *gin.Context) (web.Reply, error) {
-	name, err := web.PathName[wire.NodeName](c, "name")
-	if err != nil {
-		return web.Reply{}, err
-	}
-
-	v := s.currentView(c)
-	node, registered := v.Node(name)
-	if !registered {
-		return web.Reply{}, wire.Errorf(wire.CodeNotFound, "node %q is unknown", name)
-	}
-
-	status := s.cfg.Planner.DrainStatus(c.Request.Context(), v, name)
-	s.addUnsent(c.Request, &status, v, name)
-	handover := s.cfg.Planner.Handover(v, node)
-	status.Drained = node.Draining && handover == "" && len(status.Pending)+len(status.Staying) == 0
-	return web.OK(drainStatus{status, handover})
-}
-
-type drainStatus struct {
-	wire.DrainStatus
-	// Handover describes what other nodes have yet to take over, such as "a vote".
-	Handover string `json:"handover,omitempty"`
-}
-
-// checkCurrent runs a check, and catches up with the leader before it believes a failure.
-func (s *Service) checkCurrent(c *gin.Context, check func(*state.View) error) error {
-	if check(s.cfg.Store.View()) == nil {
-		return nil
-	}
-	return check(s.currentView(c))
-}
-
-// currentView catches up with the leader, if there is one. A follower may not have seen the
-// caller's previous change yet.
-func (s *Service) currentView(c *gin.Context) *state.View {
-	return s.cfg.Control.ViewWith(c.Request.Context(), func(*state.View) bool { return false })
 }

@@ -1,4 +1,4 @@
-package compat
+package routingapi
 
 import (
 	"github.com/gin-gonic/gin"
@@ -27,7 +27,7 @@ func instanceInfoOf(v *state.View, c *wire.Cluster) instanceInfo {
 	return info
 }
 
-func (s *Service) SourcesByInstance(_ *gin.Context, in *instanceRequest) (web.Reply, error) {
+func (s *Compat) SourcesByInstance(_ *gin.Context, in *instanceRequest) (web.Reply, error) {
 	if err := web.Check("framedb", in.FrameDB); err != nil {
 		return web.Reply{}, err
 	}
@@ -57,25 +57,14 @@ func nodeSourcesOf(v *state.View, tag wire.NodeTag) nodeSources {
 	return res
 }
 
-// checkTag rejects a malformed tag, and one that no cluster or node carries.
-func checkTag(v *state.View, tag wire.NodeTag) error {
-	if err := web.Check("nodeTag", tag); err != nil {
-		return err
-	}
-	if len(v.ClustersOnTag(tag)) == 0 && len(v.NodesWithTag(tag)) == 0 {
-		return wire.InField("nodeTag", wire.Errorf(wire.CodeNotFound, "no node and no cluster carries %q", tag))
-	}
-	return nil
-}
-
-func (s *Service) SourcesByNode(_ *gin.Context, in *tagRequest) (web.Reply, error) {
+func (s *Compat) SourcesByNode(_ *gin.Context, in *tagRequest) (web.Reply, error) {
 	if err := web.Check("nodeTag", in.NodeTag); err != nil {
 		return web.Reply{}, err
 	}
 	return web.OK(nodeSourcesOf(s.cfg.Store.View(), in.NodeTag)) // empty for an unknown tag
 }
 
-func (s *Service) ReassignInstance(c *gin.Context, in *reassignRequest) (web.Reply, error) {
+func (s *Compat) ReassignInstance(c *gin.Context, in *reassignRequest) (web.Reply, error) {
 	if err := web.FirstError(web.Check("nodeTag", in.NodeTag), web.Check("framedb", in.FrameDB)); err != nil {
 		return web.Reply{}, err
 	}
@@ -96,15 +85,15 @@ func (s *Service) ReassignInstance(c *gin.Context, in *reassignRequest) (web.Rep
 	return web.OK(nodeSourcesOf(s.cfg.Store.View(), in.NodeTag))
 }
 
-func (s *Service) LeastAssigned(_ *gin.Context, in *tagRequest) (web.Reply, error) {
+func (s *Compat) LeastAssigned(_ *gin.Context, in *tagRequest) (web.Reply, error) {
 	return s.assigned(in.NodeTag, (*state.View).LeastLoaded)
 }
 
-func (s *Service) MaxAssigned(_ *gin.Context, in *tagRequest) (web.Reply, error) {
+func (s *Compat) MaxAssigned(_ *gin.Context, in *tagRequest) (web.Reply, error) {
 	return s.assigned(in.NodeTag, (*state.View).MostLoaded)
 }
 
-func (s *Service) assigned(tag wire.NodeTag, pick func(*state.View, wire.NodeTag) (*wire.Cluster, bool)) (web.Reply, error) {
+func (s *Compat) assigned(tag wire.NodeTag, pick func(*state.View, wire.NodeTag) (*wire.Cluster, bool)) (web.Reply, error) {
 	if err := web.Check("nodeTag", tag); err != nil {
 		return web.Reply{}, err
 	}

@@ -1,4 +1,4 @@
-package compat
+package configapi
 
 import (
 	"errors"
@@ -61,7 +61,7 @@ func (in *specRequest) spec() wire.ClusterSpec {
 	return wire.ClusterSpec{NodeTag: in.NodeTag, Replicas: in.Replicas, Quorum: in.Quorum, EnableMetrics: in.EnableMetrics, Backup: in.Backup}
 }
 
-func (s *Service) CreateCluster(c *gin.Context, in *createClusterRequest) (web.Reply, error) {
+func (s *Compat) CreateCluster(c *gin.Context, in *createClusterRequest) (web.Reply, error) {
 	list, err := s.cfg.Control.CreateClusters(c, []wire.ClusterName{in.Cluster}, control.NewCluster{Spec: in.spec()})
 	if err != nil {
 		return web.Reply{}, err
@@ -69,7 +69,7 @@ func (s *Service) CreateCluster(c *gin.Context, in *createClusterRequest) (web.R
 	return web.OK(s.infoOf(c.Request.Context(), &list[0]))
 }
 
-func (s *Service) CreateClusters(c *gin.Context, in *createClustersRequest) (web.Reply, error) {
+func (s *Compat) CreateClusters(c *gin.Context, in *createClustersRequest) (web.Reply, error) {
 	names, err := in.names()
 	if err != nil {
 		return web.Reply{}, err
@@ -87,7 +87,7 @@ func (s *Service) CreateClusters(c *gin.Context, in *createClustersRequest) (web
 
 // createMissing creates the clusters that do not exist yet. If all of them exist, it
 // returns the store's error for a duplicate name.
-func (s *Service) createMissing(c *gin.Context, names []wire.ClusterName, spec wire.ClusterSpec) ([]wire.Cluster, error) {
+func (s *Compat) createMissing(c *gin.Context, names []wire.ClusterName, spec wire.ClusterSpec) ([]wire.Cluster, error) {
 	v := s.cfg.Store.View()
 	var list []wire.Cluster
 	missing := slices.DeleteFunc(slices.Clone(names), func(name wire.ClusterName) bool {
@@ -142,7 +142,7 @@ type removedInfo struct {
 	wire.RemovedCluster
 }
 
-func (s *Service) RemoveCluster(c *gin.Context, in *clusterRequest) (web.Reply, error) {
+func (s *Compat) RemoveCluster(c *gin.Context, in *clusterRequest) (web.Reply, error) {
 	p, cancel, err := s.cfg.Control.WaitContextOf(c)
 	if err != nil {
 		return web.Reply{}, err
@@ -168,7 +168,7 @@ type removedList struct {
 	Errors map[wire.ClusterName]*wire.Error `json:"errors"`
 }
 
-func (s *Service) RemoveClusters(c *gin.Context, in *clusterListRequest) (web.Reply, error) {
+func (s *Compat) RemoveClusters(c *gin.Context, in *clusterListRequest) (web.Reply, error) {
 	if len(in.Clusters) > wire.MaxClustersPerCall {
 		return web.Reply{}, wire.InField("clusterList", wire.Errorf(wire.CodeInvalidArgument, "%d names: at most %d are allowed", len(in.Clusters), wire.MaxClustersPerCall))
 	}
@@ -188,7 +188,7 @@ func (s *Service) RemoveClusters(c *gin.Context, in *clusterListRequest) (web.Re
 		}
 		if _, index, err := s.cfg.Control.RemoveCluster(c, name); err != nil {
 			res.Failed = append(res.Failed, name)
-			res.Errors[name] = web.Respell(err, fieldSpelling)
+			res.Errors[name] = web.InDialect(err)
 		} else {
 			removing[name] = index
 		}
@@ -209,7 +209,7 @@ type replicationInfo struct {
 	Message string `json:"message"`
 }
 
-func (s *Service) CreateReplication(c *gin.Context, in *replicationRequest) (web.Reply, error) {
+func (s *Compat) CreateReplication(c *gin.Context, in *replicationRequest) (web.Reply, error) {
 	if err := web.Check("clusterId", in.Cluster); err != nil {
 		return web.Reply{}, err
 	}
@@ -239,12 +239,12 @@ func scaleError(err error, replicas, quorum int) error {
 	return wire.InField("replicas", wire.Errorf(wire.CodeInvalidArgument, "%d would be fewer than the quorum, which is %d", replicas, quorum))
 }
 
-func (s *Service) Synchronize(c *gin.Context, in *synchronizeRequest) (web.Reply, error) {
+func (s *Compat) Synchronize(c *gin.Context, in *synchronizeRequest) (web.Reply, error) {
 	found, err := s.cfg.Control.Synchronize(c, in.Synchronize)
 	return web.Reply{Body: web.EmptyNotNull(found)}, err
 }
 
-func (s *Service) SynchronizeCluster(c *gin.Context, in *clusterRequest) (web.Reply, error) {
+func (s *Compat) SynchronizeCluster(c *gin.Context, in *clusterRequest) (web.Reply, error) {
 	if err := web.Check("clusterName", in.Cluster); err != nil {
 		return web.Reply{}, err
 	}
@@ -258,7 +258,7 @@ func (s *Service) SynchronizeCluster(c *gin.Context, in *clusterRequest) (web.Re
 	return web.OK(s.infoOf(c.Request.Context(), row))
 }
 
-func (s *Service) ClusterInfo(c *gin.Context, in *clusterRequest) (web.Reply, error) {
+func (s *Compat) ClusterInfo(c *gin.Context, in *clusterRequest) (web.Reply, error) {
 	if err := web.Check("clusterName", in.Cluster); err != nil {
 		return web.Reply{}, err
 	}

@@ -1,4 +1,4 @@
-package compat
+package configapi
 
 import (
 	"cmp"
@@ -14,8 +14,12 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// The request bodies of the /nodes routes. getFramedbNodes takes a tagRequest instead.
+// The request bodies of the /nodes routes.
 type (
+	tagRequest struct {
+		NodeTag wire.NodeTag `json:"nodeTag"`
+	}
+
 	nodeRequest struct {
 		Node wire.NodeName `json:"nodeName"`
 	}
@@ -43,7 +47,7 @@ type nodeInfo struct {
 // configured tag under this name.
 const nodeLabel = "framedb"
 
-func (s *Service) nodeInfoOf(n *wire.Node) nodeInfo {
+func (s *Compat) nodeInfoOf(n *wire.Node) nodeInfo {
 	host, _, err := net.SplitHostPort(n.Address)
 	if err != nil {
 		host = n.Address
@@ -64,7 +68,7 @@ func (s *Service) nodeInfoOf(n *wire.Node) nodeInfo {
 }
 
 // kubeInfo merges a Kubernetes node with its agent's registration.
-func (s *Service) kubeInfo(v *state.View, k control.KubeNode) nodeInfo {
+func (s *Compat) kubeInfo(v *state.View, k control.KubeNode) nodeInfo {
 	info := nodeInfo{Labels: map[string]string{}, Info: map[string]string{}, NodeTags: []wire.NodeTag{}}
 	if n, ok := v.Node(k.Name); ok {
 		info = s.nodeInfoOf(n)
@@ -78,7 +82,7 @@ func (s *Service) kubeInfo(v *state.View, k control.KubeNode) nodeInfo {
 	return info
 }
 
-func (s *Service) GetNodes(c *gin.Context) (web.Reply, error) {
+func (s *Compat) GetNodes(c *gin.Context) (web.Reply, error) {
 	v := s.cfg.Store.View()
 	list := []nodeInfo{}
 	if s.cfg.Nodes == nil {
@@ -94,21 +98,21 @@ func (s *Service) GetNodes(c *gin.Context) (web.Reply, error) {
 	return web.Reply{Body: list}, err
 }
 
-func (s *Service) LabelNode(c *gin.Context, in *labelRequest) (web.Reply, error) {
+func (s *Compat) LabelNode(c *gin.Context, in *labelRequest) (web.Reply, error) {
 	if err := web.FirstError(web.Check("nodeName", in.Node), web.Check("framedbName", in.Label)); err != nil {
 		return web.Reply{}, err
 	}
 	return s.setLabel(c, in.Node, in.Label)
 }
 
-func (s *Service) UnlabelNode(c *gin.Context, in *nodeRequest) (web.Reply, error) {
+func (s *Compat) UnlabelNode(c *gin.Context, in *nodeRequest) (web.Reply, error) {
 	if err := web.Check("nodeName", in.Node); err != nil {
 		return web.Reply{}, err
 	}
 	return s.setLabel(c, in.Node, "")
 }
 
-func (s *Service) setLabel(c *gin.Context, node wire.NodeName, label wire.NodeTag) (web.Reply, error) {
+func (s *Compat) setLabel(c *gin.Context, node wire.NodeName, label wire.NodeTag) (web.Reply, error) {
 	row, kube, err := s.cfg.Control.Label(c, node, label)
 	switch {
 	case err != nil:
@@ -124,7 +128,7 @@ type podInfo struct {
 	IP   string         `json:"ip"`
 }
 
-func (s *Service) GetPods(c *gin.Context, in *nodeRequest) (web.Reply, error) {
+func (s *Compat) GetPods(c *gin.Context, in *nodeRequest) (web.Reply, error) {
 	if err := web.Check("nodeName", in.Node); err != nil {
 		return web.Reply{}, err
 	}
@@ -156,9 +160,9 @@ type serviceInfo struct {
 	MasterPort   int              `json:"masterPort"`
 }
 
-func (s *Service) GetFramedbNodes(_ *gin.Context, in *tagRequest) (web.Reply, error) {
+func (s *Compat) GetFramedbNodes(_ *gin.Context, in *tagRequest) (web.Reply, error) {
 	v := s.cfg.Store.View()
-	if err := checkTag(v, in.NodeTag); err != nil {
+	if err := control.CheckTag(v, in.NodeTag); err != nil {
 		return web.Reply{}, err
 	}
 	list := []serviceInfo{}

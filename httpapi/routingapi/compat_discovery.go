@@ -1,4 +1,4 @@
-package compat
+package routingapi
 
 import (
 	"github.com/gin-gonic/gin"
@@ -12,6 +12,10 @@ import (
 // takes a clusterRequest.
 type frameDBRequest struct {
 	ID wire.FrameDBID `json:"framedb_id"`
+}
+
+type clusterRequest struct {
+	Cluster wire.ClusterName `json:"clusterName"`
 }
 
 type (
@@ -35,7 +39,7 @@ type (
 )
 
 // discover asks Sentinel about the cluster that a FrameDB ID belongs to.
-func (s *Service) discover(c *gin.Context, id wire.FrameDBID) (wire.Topology, error) {
+func (s *Compat) discover(c *gin.Context, id wire.FrameDBID) (wire.Topology, error) {
 	if err := web.Check("framedb_id", id); err != nil {
 		return wire.Topology{}, err
 	}
@@ -47,12 +51,12 @@ func (s *Service) discover(c *gin.Context, id wire.FrameDBID) (wire.Topology, er
 	return s.cfg.Control.Topology(c.Request.Context(), v, name)
 }
 
-func (s *Service) GetMaster(c *gin.Context, in *frameDBRequest) (web.Reply, error) {
+func (s *Compat) GetMaster(c *gin.Context, in *frameDBRequest) (web.Reply, error) {
 	t, err := s.discover(c, in.ID)
 	return web.Reply{Body: masterInfo(t.Master)}, err
 }
 
-func (s *Service) GetSlaves(c *gin.Context, in *frameDBRequest) (web.Reply, error) {
+func (s *Compat) GetSlaves(c *gin.Context, in *frameDBRequest) (web.Reply, error) {
 	t, err := s.discover(c, in.ID)
 	return web.Reply{Body: slavesOf(t)}, err
 }
@@ -65,7 +69,7 @@ func slavesOf(t wire.Topology) []slaveInfo {
 	return list
 }
 
-func (s *Service) Topology(c *gin.Context, in *frameDBRequest) (web.Reply, error) {
+func (s *Compat) Topology(c *gin.Context, in *frameDBRequest) (web.Reply, error) {
 	t, err := s.discover(c, in.ID)
 	var info topologyInfo
 	info.ClusterInfo.Master = masterInfo(t.Master)
@@ -74,7 +78,7 @@ func (s *Service) Topology(c *gin.Context, in *frameDBRequest) (web.Reply, error
 	return web.Reply{Body: info}, err
 }
 
-func (s *Service) ClusterMaster(c *gin.Context, in *clusterRequest) (web.Reply, error) {
+func (s *Compat) ClusterMaster(c *gin.Context, in *clusterRequest) (web.Reply, error) {
 	if err := web.Check("clusterName", in.Cluster); err != nil {
 		return web.Reply{}, err
 	}

@@ -1,4 +1,4 @@
-package compat
+package routingapi
 
 import (
 	"context"
@@ -39,7 +39,7 @@ func chooseCommand(first bool, a, b wire.RoutingCommand) wire.RoutingCommand {
 }
 
 // Pressure pauses or resumes a source's writers, on one node tag or on all.
-func (s *Service) Pressure(on bool) func(*gin.Context, *mappingRequest) (web.Reply, error) {
+func (s *Compat) Pressure(on bool) func(*gin.Context, *mappingRequest) (web.Reply, error) {
 	return func(c *gin.Context, in *mappingRequest) (web.Reply, error) {
 		if err := web.FirstError(web.Check("sourceId", in.Source), web.CheckOptional("nodeTag", in.NodeTag)); err != nil {
 			return web.Reply{}, err
@@ -65,10 +65,10 @@ func (s *Service) Pressure(on bool) func(*gin.Context, *mappingRequest) (web.Rep
 }
 
 // NodePressure pauses or resumes all sources that write to a node tag.
-func (s *Service) NodePressure(on bool) func(*gin.Context, *tagRequest) (web.Reply, error) {
+func (s *Compat) NodePressure(on bool) func(*gin.Context, *tagRequest) (web.Reply, error) {
 	return func(c *gin.Context, in *tagRequest) (web.Reply, error) {
 		v := s.cfg.Store.View()
-		if err := checkTag(v, in.NodeTag); err != nil {
+		if err := control.CheckTag(v, in.NodeTag); err != nil {
 			return web.Reply{}, err
 		}
 		return s.publishPressure(c.Request.Context(), v, v.MappingsOnTag(in.NodeTag), tagCommand(on), pressurePayload{NodeTag: in.NodeTag})
@@ -76,7 +76,7 @@ func (s *Service) NodePressure(on bool) func(*gin.Context, *tagRequest) (web.Rep
 }
 
 // InstancePressure pauses or resumes all sources that write to a cluster.
-func (s *Service) InstancePressure(on bool) func(*gin.Context, *instanceRequest) (web.Reply, error) {
+func (s *Compat) InstancePressure(on bool) func(*gin.Context, *instanceRequest) (web.Reply, error) {
 	return func(c *gin.Context, in *instanceRequest) (web.Reply, error) {
 		if err := web.Check("framedb", in.FrameDB); err != nil {
 			return web.Reply{}, err
@@ -100,7 +100,7 @@ const publishTimeout = time.Second
 
 // publishPressure publishes a message on each mapping's cluster, where its writers
 // subscribe.
-func (s *Service) publishPressure(ctx context.Context, v *state.View, mappings []*wire.Mapping, command wire.RoutingCommand, payload pressurePayload) (web.Reply, error) {
+func (s *Compat) publishPressure(ctx context.Context, v *state.View, mappings []*wire.Mapping, command wire.RoutingCommand, payload pressurePayload) (web.Reply, error) {
 	text, err := json.Marshal(wire.RoutingMessage{Command: command, Payload: payload})
 	if err != nil {
 		return web.Reply{}, err
@@ -122,7 +122,7 @@ func (s *Service) publishPressure(ctx context.Context, v *state.View, mappings [
 	return web.Reply{Body: pressureInfo{len(sources)}}, err
 }
 
-func (s *Service) publishTo(ctx context.Context, v *state.View, name wire.ClusterName, sources []wire.SourceID, text []byte) error {
+func (s *Compat) publishTo(ctx context.Context, v *state.View, name wire.ClusterName, sources []wire.SourceID, text []byte) error {
 	to, err := s.cfg.Clusters.Get(v, name)
 	if err == nil {
 		err = activity.Publish(ctx, to, sources, text)

@@ -1,4 +1,4 @@
-package compat
+package configapi
 
 import (
 	"encoding/json"
@@ -25,7 +25,7 @@ type placementFields struct {
 
 // tag returns the requested node tag and the field that it came from. The selector takes
 // precedence, then the tag. If no field is set, it returns CodeMissingField for want.
-func (p *placementFields) tag(s *Service, v *state.View, want string) (tag wire.NodeTag, field string, err error) {
+func (p *placementFields) tag(s *Compat, v *state.View, want string) (tag wire.NodeTag, field string, err error) {
 	switch {
 	case len(p.Selector) > 0 && !selectsNothing(p.Selector):
 		field = "node_selector"
@@ -74,7 +74,7 @@ func selectedTag(selector json.RawMessage) (wire.NodeTag, error) {
 //
 // Errors: ErrInvalidArgument (malformed id), ErrNotFound, ErrNoLiveNode (the node is dead
 // or has no tag).
-func (s *Service) tagOfNode(v *state.View, id string) (wire.NodeTag, error) {
+func (s *Compat) tagOfNode(v *state.View, id string) (wire.NodeTag, error) {
 	if err := wire.NodeTag(id).Validate(); err != nil && wire.NodeName(id).Validate() != nil {
 		return "", wire.Errorf(wire.CodeInvalidArgument, "%q is not a valid node name or node tag", web.Clip(id))
 	}
