@@ -35,6 +35,7 @@ import (
 	"github.com/framedb/framedb/internal/cameras/demand"
 	"github.com/framedb/framedb/internal/cameras/groups"
 	"github.com/framedb/framedb/internal/cameras/recorder"
+	"github.com/framedb/framedb/internal/jobs/keyloan"
 	"github.com/framedb/framedb/internal/lib/certs"
 	"github.com/framedb/framedb/internal/lib/clocks"
 	"github.com/framedb/framedb/internal/lib/crashlog"
@@ -90,6 +91,7 @@ type agent struct {
 	rejoining   copies.Rejoining
 	sentinels   *sentinel.Client
 	buckets     *buckets.Service
+	loans       *keyloan.Loans // nil unless the agent is personal
 	objects     *pool.Pool
 	damaged     damage.Objects
 

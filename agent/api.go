@@ -32,7 +32,7 @@ func serve(_ context.Context, a *agent) error {
 		Logger:         a.log, Gatherer: a.metrics, Registerer: a.metrics, Specs: specs{a}, CheckStorage: specs{a}.checkStorage,
 		ReadLocal: a.local.read, Offer: a.offerFrame,
 		Buckets: a.buckets, GiveUpNode: a.actors.GiveUpNode, CheckPodDatabase: a.inPod.checker(), CopyNodes: a.copyNodes,
-		Prover: a.prover, JobWarning: jobWarning, IsPersonal: a.cfg.Personal, Connected: connected,
+		Prover: a.prover, JobWarning: jobWarning, Loans: a.loans, IsPersonal: a.cfg.Personal, Connected: connected,
 		ThumbnailTimeout: config.ExtraOf(&a.cfg).ThumbnailTimeout,
 	})
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/internal/jobs/keyloan"
 	"github.com/framedb/framedb/internal/lib/personal"
 	"github.com/framedb/framedb/internal/lib/retry"
 	"github.com/framedb/framedb/internal/persistent/bodies"
@@ -29,7 +30,12 @@ func openBuckets(_ context.Context, a *agent) error {
 		return err
 	}
 
-	origins, err := links.NewOrigins(config.OriginsOf(&a.cfg))
+	originsConfig := config.OriginsOf(&a.cfg)
+	if a.cfg.Personal {
+		a.loans = &keyloan.Loans{}
+		originsConfig.Lent = a.loans.Of
+	}
+	origins, err := links.NewOrigins(originsConfig)
 	if err != nil {
 		return err
 	}

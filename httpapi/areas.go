@@ -25,7 +25,9 @@ import (
 	"github.com/framedb/framedb/internal/cameras/api/groupapi"
 	"github.com/framedb/framedb/internal/cameras/api/recordingapi"
 	"github.com/framedb/framedb/internal/cameras/rawjpeg"
+	"github.com/framedb/framedb/internal/cameras/video"
 	jobapi "github.com/framedb/framedb/internal/jobs/api"
+	"github.com/framedb/framedb/internal/jobs/api/directoryapi"
 	"github.com/framedb/framedb/internal/lib/catchup"
 	"github.com/framedb/framedb/internal/lib/peerauth"
 	"github.com/framedb/framedb/internal/lib/personal"
@@ -112,17 +114,18 @@ func (cfg *Config) dropMetrics(name wire.ClusterName) {
 
 // areas holds the handlers. Each area gets only what it uses, and none knows another.
 type areas struct {
-	routing  *routingapi.Service
-	config   *configapi.Service
-	status   *status.Service
-	frames   *frameapi.Service
-	groups   *groupapi.Service
-	ingest   *ingestapi.Service
-	objects  *objectapi.Service
-	bodies   *bodyapi.Service
-	jobs     *jobapi.Service
-	recorded *recordingapi.Service
-	buckets  *s3.Handler // has a listener of its own
+	routing     *routingapi.Service
+	config      *configapi.Service
+	status      *status.Service
+	frames      *frameapi.Service
+	groups      *groupapi.Service
+	ingest      *ingestapi.Service
+	objects     *objectapi.Service
+	directories *directoryapi.Service
+	bodies      *bodyapi.Service
+	jobs        *jobapi.Service
+	recorded    *recordingapi.Service
+	buckets     *s3.Handler // has a listener of its own
 }
 
 func newAreas(cfg *Config, s *sharedDeps) areas {
@@ -139,14 +142,15 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 	jobs := jobapi.New(jobapi.Config{
 		Node: cfg.Node, View: func() *state.View { return cfg.Store.View() }, Alive: s.control.Alive, Buckets: cfg.Buckets, Logger: cfg.Logger,
 		Store: func(id wire.FrameDBID) *objects.Store { return cfg.Objects.Store(id) }, Web: s.web, Guard: guard, Stopping: s.stopping,
-		Warning: cfg.JobWarning, Forward: s.control.ForwardGet, IsPersonal: cfg.IsPersonal,
+		Warning: cfg.JobWarning, Loans: cfg.Loans, Forward: s.control.ForwardGet, IsPersonal: cfg.IsPersonal,
 	})
 	ingest := ingestapi.New(ingestapi.Config{
 		Node: cfg.Node, Store: cfg.Store, Ingest: cfg.Ingest, Logger: cfg.Logger, Web: s.web, Control: s.control,
 		Planner: s.planner, Connections: cfg.connections(), Stopping: s.stopping,
 	})
 	scaler := thumbnail.NewScaler()
-	jpegs := &rawjpeg.Pool{FFmpeg: cfg.FFmpeg}
+	encoders := &rawjpeg.Pool{FFmpeg: cfg.FFmpeg}
+	jpegs := func() web.JPEGEncoder { return encoders.Open() }
 	return areas{
 		routing: routingapi.New(routingapi.Config{
 			Driver: cfg.Driver, Namespace: cfg.Namespace, Store: cfg.Store, Control: s.control, Clusters: s.clusters,
@@ -174,6 +178,9 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 			JPEGs: jpegs,
 		}),
 		ingest: ingest, buckets: buckets,
+		directories: directoryapi.New(directoryapi.Config{
+			Node: cfg.Node, View: func() *state.View { return cfg.Store.View() }, Control: s.control, Buckets: cfg.Buckets, IsPersonal: cfg.IsPersonal,
+		}),
 		bodies: bodyapi.New(bodyapi.Config{View: func() *state.View { return cfg.Store.View() }, Buckets: cfg.Buckets}),
 		jobs:   jobs,
 		recorded: recordingapi.New(recordingapi.Config{
@@ -182,8 +189,10 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 		}),
 		objects: objectapi.New(objectapi.Config{
 			Objects: cfg.Objects, Backups: cfg.Backups, Logger: cfg.Logger, Web: s.web, Memory: s.objectMemory, Guard: guard, Stopping: s.stopping,
-			Buckets: cfg.Buckets, Node: cfg.Node, Control: s.control, FFmpeg: cfg.FFmpeg, Scaler: scaler, View: cfg.Store.View,
-			PosterTimeout: cmp.Or(cfg.ThumbnailTimeout, objectapi.PosterTimeout),
+			Buckets: cfg.Buckets, Node: cfg.Node, Control: s.control, Scaler: scaler, View: cfg.Store.View,
+			FFmpeg: thumbnail.FFmpeg{
+				Program: cfg.FFmpeg, Timeout: cmp.Or(cfg.ThumbnailTimeout, objectapi.PosterTimeout), ShrinkPhoto: video.ShrinkPhoto, Poster: video.Poster,
+			},
 		}),
 	}
 }

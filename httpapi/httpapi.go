@@ -26,6 +26,7 @@ import (
 	"github.com/framedb/framedb/httpapi/objectapi"
 	"github.com/framedb/framedb/httpapi/web"
 	"github.com/framedb/framedb/internal/cameras/api/groupapi"
+	"github.com/framedb/framedb/internal/jobs/keyloan"
 	"github.com/framedb/framedb/internal/lib/deadpeer"
 	"github.com/framedb/framedb/internal/lib/peerauth"
 	"github.com/framedb/framedb/internal/memory/sentinel"
@@ -132,6 +133,8 @@ type Config struct {
 	ThumbnailTimeout time.Duration
 	// JobWarning, if not empty, is one line that each run of a job shows to its user.
 	JobWarning string
+	// Loans takes the AWS credentials that programs lend. Only a personal agent has it.
+	Loans *keyloan.Loans
 	// IsPersonal is true for a user's own agent, which shows other users not even its metrics.
 	IsPersonal bool
 	// Connected is called for each new connection to the API, and its result when that is closed.

@@ -144,8 +144,8 @@ func (s *Server) v1Routes() []web.Route {
 		web.Writer.Post("/v1/buckets/:name/scan", web.Strict(s.objects.ScanLinks)),
 		web.Admin.Post(control.CheckOriginPath, web.Strict(s.config.CheckOrigin, "folder", "origin")),
 		web.Admin.Post(keyloan.Path, s.jobs.BorrowKeys).WithoutBody(),
-		web.Reader.Get("/v1/directories", s.config.FindDirectory),
-		web.Admin.Post("/v1/directories", web.Strict(s.config.LinkDirectory, "path", "file_id")),
+		web.Reader.Get("/v1/directories", s.directories.FindDirectory),
+		web.Admin.Post("/v1/directories", web.Strict(s.directories.LinkDirectory, "path", "file_id")),
 
 		web.Reader.Get("/v1/ingestions", s.control.Reads(s.ingest.ListIngestions, wire.TableIngestions)),
 		web.Reader.Get("/v1/ingestions/:source", s.control.Reads(s.ingest.GetIngestion, wire.TableIngestions)),

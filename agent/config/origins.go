@@ -134,7 +134,6 @@ func (c *Config) s3Origins() (targets []backup.Target) {
 // OriginsOf returns what the agent's links may show, and what they must never show.
 func OriginsOf(c *Config) links.OriginsConfig {
 	origins := links.OriginsConfig{S3: c.s3Origins(), Dev: c.Dev || c.Personal, LeavesOutReserved: c.Personal, FollowsFiles: c.Personal}
-	origins.Borrows = c.Personal
 	for _, origin := range c.Origins {
 		if origin.S3 == nil {
 			origins.Directories = append(origins.Directories, origin.Directory)

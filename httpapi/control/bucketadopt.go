@@ -311,7 +311,7 @@ func (s *Service) adoptedLinks(c *gin.Context, described *buckets.Description) [
 		if link.OfSet || !s.Alive(link.Node) {
 			link.Node = s.cfg.Node
 		}
-		if link.GrantedBy != "" && link.Node == s.cfg.Node && s.isGranted(c) {
+		if link.GrantedBy != "" && link.Node == s.cfg.Node && s.IsGranted(c) {
 			link.GrantedBy = s.cfg.Node
 		}
 	}

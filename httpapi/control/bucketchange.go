@@ -33,7 +33,7 @@ func RefuseSet(v *state.View, id wire.FrameDBID) error {
 //
 // Errors: ErrNotFound, ErrConflict (the instance is not a bucket).
 func (s *Service) BucketsNamed(c *gin.Context, name wire.FrameDBID) ([]*wire.PersistentInstance, error) {
-	v := s.ViewWith(c.Request.Context(), func(v *state.View) bool { return isNameTaken(v, name) || len(v.BucketsOf(name)) > 0 })
+	v := s.ViewWith(c.Request.Context(), func(v *state.View) bool { return IsNameTaken(v, name) || len(v.BucketsOf(name)) > 0 })
 	if members := v.BucketsOf(name); len(members) > 0 {
 		return members, nil
 	}

@@ -87,7 +87,7 @@ func (s *Service) proposeBuckets(c *gin.Context, in *wire.CreateBucket, missing 
 
 // planBucket checks one new bucket, and returns its command.
 func (s *Service) planBucket(ctx context.Context, in wire.CreateStorage) (state.CreateStorage, error) {
-	if s.cfg.Buckets != nil && in.Bodies.Node == s.cfg.Node && !isNameTaken(s.cfg.Store.View(), in.ID) {
+	if s.cfg.Buckets != nil && in.Bodies.Node == s.cfg.Node && !IsNameTaken(s.cfg.Store.View(), in.ID) {
 		if err := s.cfg.Buckets.CheckDisk(); err != nil {
 			return state.CreateStorage{}, err
 		}
@@ -248,7 +248,7 @@ func planSet(v *state.View, in *wire.CreateBucket, nodes []wire.NodeName) (exist
 		old, exists := members[node]
 
 		switch {
-		case !exists && !isNameTaken(v, id) && len(v.BucketsOf(id)) == 0:
+		case !exists && !IsNameTaken(v, id) && len(v.BucketsOf(id)) == 0:
 			member := storageOf(in)
 			member.ID, member.Bodies.Node, member.Bodies.Set = id, node, in.Name
 			missing = append(missing, member)

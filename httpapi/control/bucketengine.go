@@ -54,7 +54,7 @@ func (s *Service) completeEngine(v *state.View, cmd *state.CreateStorage) error 
 		return nil
 	}
 
-	if isNameTaken(v, cmd.ID) {
+	if IsNameTaken(v, cmd.ID) {
 		return nil // Raft refuses the name, or recognizes a retry
 	}
 	return s.checkPodRoom(v, cmd.ID, &cmd.Spec)

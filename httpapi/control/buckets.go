@@ -37,7 +37,7 @@ func (s *Service) completeBucket(ctx context.Context, v *state.View, cmd *state.
 	bodies.Identity = cmp.Or(bodies.Identity, newIdentity())
 
 	switch {
-	case isNameTaken(v, cmd.ID): // Raft refuses the name, or recognizes a retry
+	case IsNameTaken(v, cmd.ID): // Raft refuses the name, or recognizes a retry
 	case bodies.Store != "":
 		err = s.checkStore(ctx, bodies.Store)
 		if err == nil && spec.External == nil && bodies.Engine != wire.EngineTiDB && !spec.HasCopies() {

@@ -44,7 +44,7 @@ func (s *Service) CreateClusters(c *gin.Context, names []wire.ClusterName, in Ne
 		return nil, err
 	}
 	v := s.cfg.Store.View()
-	if !slices.ContainsFunc(names, func(n wire.ClusterName) bool { return isNameTaken(v, wire.FrameDBID(n)) }) {
+	if !slices.ContainsFunc(names, func(n wire.ClusterName) bool { return IsNameTaken(v, wire.FrameDBID(n)) }) {
 		if err := web.FirstError(s.checkAlive(v, spec.NodeTag), s.checkNodes(v, &spec), s.checkNode(v, &spec)); err != nil {
 			return nil, err
 		}
@@ -79,9 +79,9 @@ func checkNewCluster(name wire.ClusterName) error {
 	return web.Check("name", name)
 }
 
-// isNameTaken reports whether a cluster or persistent instance has the name. The store then
+// IsNameTaken reports whether a cluster or persistent instance has the name. The store then
 // rejects the request, or repeats its result if this is a retry.
-func isNameTaken(v *state.View, id wire.FrameDBID) bool {
+func IsNameTaken(v *state.View, id wire.FrameDBID) bool {
 	_, memory := v.Cluster(wire.ClusterName(id))
 	_, storage := v.Persistent(id)
 	return memory || storage

@@ -8,8 +8,6 @@ import (
 	"net/http"
 	"time"
 
-	"golang.org/x/sync/semaphore"
-
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/web"
 	"github.com/framedb/framedb/internal/lib/catchup"
@@ -103,14 +101,12 @@ type Subscriber interface {
 type Service struct {
 	cfg    Config
 	leader *catchup.Limiter
-	// linking is held while a directory gets its bucket.
-	linking *semaphore.Weighted
 }
 
 // New returns a Service; it starts nothing.
 func New(cfg Config) *Service {
 	return &Service{
-		cfg: cfg, linking: semaphore.NewWeighted(1),
+		cfg:    cfg,
 		leader: catchup.New(func(ctx context.Context) error { return cfg.Store.CatchUp(ctx) }),
 	}
 }

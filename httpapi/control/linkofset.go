@@ -17,14 +17,14 @@ import (
 // FingerprintOrigin examines the directory of a link on this agent.
 func (s *Service) FingerprintOrigin(c *gin.Context, spec wire.LinkSpec) (links.Fingerprint, error) {
 	if s.cfg.Buckets == nil {
-		return links.Fingerprint{}, errNoOrigins()
+		return links.Fingerprint{}, NoOrigins()
 	}
 
 	spec.ApplyDefaults()
 	if err := spec.Validate(); err != nil {
 		return links.Fingerprint{}, err
 	}
-	return s.cfg.Buckets.Links().Fingerprint(c.Request.Context(), spec, s.isGranted(c))
+	return s.cfg.Buckets.Links().Fingerprint(c.Request.Context(), spec, s.IsGranted(c))
 }
 
 // nodesThatShare returns two nodes that see the same directory at a link's origin, or nil. It skips

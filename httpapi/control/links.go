@@ -20,7 +20,7 @@ const CheckOriginPath = "/v1/origins/check"
 // then waits like CreateStorage. A refused request creates nothing.
 func (s *Service) CreateLink(c *gin.Context, name wire.FrameDBID, spec wire.LinkSpec) (result wire.CreatedLinks, err error) {
 	if s.cfg.Buckets == nil {
-		return result, errNoOrigins()
+		return result, NoOrigins()
 	}
 
 	members, err := s.BucketsNamed(c, name)
@@ -59,7 +59,8 @@ func (s *Service) CreateLink(c *gin.Context, name wire.FrameDBID, spec wire.Link
 	return result, cmp.Or(err, unready)
 }
 
-func errNoOrigins() error {
+// NoOrigins is the error of an agent that cannot link anything.
+func NoOrigins() error {
 	return wire.InField("origin", wire.Errorf(wire.CodeInvalidArgument, "this server has no origins: ask an agent"))
 }
 
@@ -90,7 +91,7 @@ func (s *Service) planLink(c *gin.Context, name wire.FrameDBID, members []*wire.
 			nodes = append(nodes, member.Bodies.Node)
 		}
 	}
-	if s.isGranted(c) && slices.Contains(nodes, s.cfg.Node) {
+	if s.IsGranted(c) && slices.Contains(nodes, s.cfg.Node) {
 		cmd.GrantedBy = s.cfg.Node
 	}
 
@@ -131,21 +132,22 @@ func (s *Service) defaultNodeOfLink(members []*wire.PersistentInstance) wire.Nod
 	return s.cfg.Node
 }
 
-func (s *Service) isGranted(c *gin.Context) bool {
+// IsGranted reports whether the caller is the agent's own user, and may link any directory.
+func (s *Service) IsGranted(c *gin.Context) bool {
 	return s.cfg.Buckets.Links().Grants() && web.Trusted(c.Request)
 }
 
 // CheckOrigin makes sure that this agent may and can read the origin of a new link.
 func (s *Service) CheckOrigin(c *gin.Context, spec wire.LinkSpec) error {
 	if s.cfg.Buckets == nil {
-		return errNoOrigins()
+		return NoOrigins()
 	}
 
 	spec.ApplyDefaults()
 	if err := spec.Validate(); err != nil {
 		return err
 	}
-	return s.cfg.Buckets.Links().Check(c.Request.Context(), spec, s.isGranted(c))
+	return s.cfg.Buckets.Links().Check(c.Request.Context(), spec, s.IsGranted(c))
 }
 
 // checkOriginOnAny succeeds if one of the nodes can read the origin. The other members of a set may get it later.

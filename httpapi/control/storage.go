@@ -55,7 +55,7 @@ func (s *Service) planStorage(ctx context.Context, in wire.CreateStorage) (reque
 		return requested, cmd, err
 	}
 	v := s.cfg.Store.View()
-	if !isNameTaken(v, in.ID) && in.NodeTag != "" {
+	if !IsNameTaken(v, in.ID) && in.NodeTag != "" {
 		if err := web.FirstError(s.checkAlive(v, in.NodeTag), s.checkCopies(v, &in.StorageSpec)); err != nil {
 			return requested, cmd, err
 		}
@@ -68,7 +68,7 @@ func (s *Service) planStorage(ctx context.Context, in wire.CreateStorage) (reque
 	}
 
 	err = checkOwnDatabase(v, cmd.ID, &cmd.Spec)
-	if err == nil && in.Bodies == nil && !isNameTaken(v, in.ID) {
+	if err == nil && in.Bodies == nil && !IsNameTaken(v, in.ID) {
 		err = checkDefaultDatabase(v, nil, external)
 	}
 	return requested, cmd, err

@@ -11,7 +11,6 @@ import (
 	"github.com/framedb/framedb/httpapi/control"
 	"github.com/framedb/framedb/httpapi/thumbnail"
 	"github.com/framedb/framedb/httpapi/web"
-	"github.com/framedb/framedb/internal/cameras/rawjpeg"
 	"github.com/framedb/framedb/internal/memory/clusterpool"
 )
 
@@ -22,7 +21,7 @@ type Config struct {
 
 	Control  *control.Service
 	Clusters *clusterpool.Pool
-	JPEGs    *rawjpeg.Pool
+	JPEGs    func() web.JPEGEncoder // may be nil
 	Scaler   thumbnail.Scaler
 	Activity *activity.Cache
 	Node     wire.NodeName

@@ -28,10 +28,8 @@ type Config struct {
 	// Buckets gives programs on the node their files, and checks them. It may be nil.
 	Buckets *buckets.Service
 
-	FFmpeg string
+	FFmpeg thumbnail.FFmpeg
 	Scaler thumbnail.Scaler
-	// PosterTimeout bounds the time of ffmpeg for one thumbnail.
-	PosterTimeout time.Duration
 
 	Web *web.Server
 	// Memory counts the bytes that transfers of objects hold.

@@ -14,7 +14,6 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/thumbnail"
 	"github.com/framedb/framedb/httpapi/web"
-	"github.com/framedb/framedb/internal/cameras/video"
 	"github.com/framedb/framedb/internal/lib/images"
 )
 
@@ -23,7 +22,7 @@ const (
 	maxThumbnails = 2
 	// maxThumbnailRead bounds the bytes that are read for one.
 	maxThumbnailRead = 64 << 20
-	// PosterTimeout is the default of Config.PosterTimeout.
+	// PosterTimeout is the default of Config.FFmpeg.Timeout.
 	PosterTimeout = 10 * time.Second
 	// signatureBytes tell the format of a file.
 	signatureBytes = 32
@@ -85,7 +84,7 @@ func (s *Service) Thumbnail(c *gin.Context) (web.Reply, error) {
 	if err != nil {
 		return web.Reply{}, objectError(err)
 	}
-	small, err := s.cfg.Scaler.OfObject(ctx, thumbnail.FFmpeg{Program: s.cfg.FFmpeg, Timeout: s.cfg.PosterTimeout}, original, req.width)
+	small, err := s.cfg.Scaler.OfObject(ctx, s.cfg.FFmpeg, original, req.width)
 	if small.IsForBrowsers {
 		c.Header(headerOriginalKind, kind)
 	}
@@ -150,19 +149,22 @@ func (s *Service) readOriginal(ctx context.Context, req thumbnailRequest) (pictu
 }
 
 func (s *Service) poster(ctx context.Context, content *io.SectionReader, position time.Duration) ([]byte, error) {
-	limited, cancel := context.WithTimeout(ctx, s.cfg.PosterTimeout)
+	const noFFmpeg = "it is a video, and this agent has no ffmpeg"
+	if s.cfg.FFmpeg.Poster == nil {
+		return nil, thumbnail.NoneFor(noFFmpeg)
+	}
+
+	limited, cancel := context.WithTimeout(ctx, s.cfg.FFmpeg.Timeout)
 	defer cancel()
 
-	picture, err := video.Poster(limited, s.cfg.FFmpeg, content, position)
+	picture, err := s.cfg.FFmpeg.Poster(limited, s.cfg.FFmpeg.Program, content, position)
 	switch {
-	case errors.Is(err, video.ErrNoFFmpeg):
-		return nil, thumbnail.NoneFor("it is a video, and this agent has no ffmpeg")
-	case errors.Is(err, video.ErrPosterMemory):
+	case errors.Is(err, images.ErrNoFFmpeg):
+		return nil, thumbnail.NoneFor(noFFmpeg)
+	case errors.Is(err, images.ErrPosterMemory), errors.Is(err, images.ErrNoPoster):
 		return nil, thumbnail.NoneFor(err.Error())
-	case errors.Is(err, video.ErrNotVideo):
-		return nil, thumbnail.NoneFor("the video is broken, is larger than 4K, or ends before that position")
 	case errors.Is(err, errReadLimit), err != nil && limited.Err() != nil && ctx.Err() == nil:
-		return nil, thumbnail.NoneFor(fmt.Sprintf("the video gives no frame within %v and %d MiB", s.cfg.PosterTimeout, maxThumbnailRead>>20))
+		return nil, thumbnail.NoneFor(fmt.Sprintf("the video gives no frame within %v and %d MiB", s.cfg.FFmpeg.Timeout, maxThumbnailRead>>20))
 	}
 	return picture, err
 }

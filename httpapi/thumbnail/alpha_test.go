@@ -15,6 +15,7 @@ import (
 	"golang.org/x/image/tiff"
 
 	"github.com/framedb/framedb/internal/cameras/video"
+	"github.com/framedb/framedb/internal/lib/images"
 )
 
 // strokes returns a PNG whose left upper quarter is black. The rest is transparent.
@@ -53,12 +54,12 @@ func TestOfObjectPutsTransparencyOnWhite(t *testing.T) {
 }
 
 func TestOfPhotoPutsTransparencyOnWhite(t *testing.T) {
-	photo := video.Photo{
-		Format: video.PhotoTIFF, Data: [][]byte{convertedStrokes(t, "tiff")}, OnWhite: true,
+	photo := images.Photo{
+		Format: images.PhotoTIFF, Data: [][]byte{convertedStrokes(t, "tiff")}, OnWhite: true,
 		Tile: image.Pt(64, 64), Grid: image.Pt(1, 1), Visible: image.Rect(0, 0, 64, 64), Orientation: 1,
 	}
 
-	small, err := ofPhoto(t.Context(), FFmpeg{Program: "ffmpeg", Timeout: 5 * time.Minute}, photo, 32)
+	small, err := ofPhoto(t.Context(), FFmpeg{Program: "ffmpeg", Timeout: 5 * time.Minute, ShrinkPhoto: video.ShrinkPhoto}, photo, 32)
 	if got := describe(t, "", small.Data, 32); err != nil || got != "32x32 as 32x32 kwww" {
 		t.Errorf("got %s, %v, want black on white", got, err)
 	}

@@ -7,7 +7,7 @@ import (
 	"image"
 	"regexp"
 
-	"github.com/framedb/framedb/internal/cameras/video"
+	"github.com/framedb/framedb/internal/lib/images"
 )
 
 // HEIC and AVIF are the container HEIF around frames of HEVC or AV1. A phone's photo is a grid of such frames.
@@ -21,14 +21,14 @@ var heifBrand = regexp.MustCompile(`^ftyp(hei|hev|mif1|msf1|avi)`)
 func isHEIF(data []byte) bool { return len(data) >= 12 && heifBrand.Match(data[4:12]) }
 
 // openHEIF returns the primary image of a file. Its data is not copied.
-func openHEIF(data []byte) (video.Photo, error) {
+func openHEIF(data []byte) (images.Photo, error) {
 	file, err := readHEIF(data)
 	if err != nil {
-		return video.Photo{}, err
+		return images.Photo{}, err
 	}
 
 	primary := file.item(file.primary)
-	photo := video.Photo{Grid: image.Pt(1, 1), Visible: image.Rectangle{Max: primary.size()}, Orientation: primary.orientation()}
+	photo := images.Photo{Grid: image.Pt(1, 1), Visible: image.Rectangle{Max: primary.size()}, Orientation: primary.orientation()}
 	tiles := []uint64{file.primary}
 	if primary.kind == "grid" {
 		layout := cursor{rest: file.content(primary)}
@@ -52,9 +52,9 @@ func openHEIF(data []byte) (video.Photo, error) {
 	var appendTile func(pieces [][]byte, tile *heifItem, content []byte) [][]byte
 	switch first.kind {
 	case "hvc1":
-		photo.Format, appendTile = video.PhotoHEVC, appendHEVC
+		photo.Format, appendTile = images.PhotoHEVC, appendHEVC
 	case "av01":
-		photo.Format, appendTile = video.PhotoAV1, appendAV1
+		photo.Format, appendTile = images.PhotoAV1, appendAV1
 	default:
 		return photo, fmt.Errorf("it is a HEIF with an image of the type %q", first.kind)
 	}

@@ -10,7 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/framedb/framedb/internal/cameras/video"
+	"github.com/framedb/framedb/internal/lib/images"
 )
 
 // heifSpec describes a file for the tests. Item 1 is a grid, and its tiles follow.
@@ -99,7 +99,7 @@ func TestHEIFGivesItsTilesInOrder(t *testing.T) {
 		}
 
 		photo.Data = nil
-		layout := video.Photo{Format: video.PhotoHEVC, Tile: spec.tile, Grid: grid, Visible: image.Rectangle{Max: spec.size}, Orientation: 1}
+		layout := images.Photo{Format: images.PhotoHEVC, Tile: spec.tile, Grid: grid, Visible: image.Rectangle{Max: spec.size}, Orientation: 1}
 		if !reflect.DeepEqual(photo, layout) {
 			t.Fatalf("got %+v, want %+v", photo, layout)
 		}

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/framedb/framedb/internal/cameras/video"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/internal/test/testkit/videotest"
 )
@@ -37,7 +38,7 @@ func smallTIFF(more map[uint16]int) []byte {
 // describe gives the sizes of the original and the thumbnail, and a letter for the color near each corner, row by row.
 func describe(t *testing.T, ffmpeg string, data []byte, width int) string {
 	t.Helper()
-	small, err := NewScaler().OfObject(t.Context(), FFmpeg{Program: ffmpeg, Timeout: 5 * time.Minute}, data, width)
+	small, err := NewScaler().OfObject(t.Context(), FFmpeg{Program: ffmpeg, Timeout: 5 * time.Minute, ShrinkPhoto: video.ShrinkPhoto}, data, width)
 	if err != nil {
 		return fmt.Sprintf("%v; for browsers: %v", err, small.IsForBrowsers)
 	}

@@ -9,18 +9,24 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/cameras/rawjpeg"
 )
+
+// JPEGEncoder turns the frames of one request into JPEGs. It is not safe for concurrent use.
+type JPEGEncoder interface {
+	// JPEG returns ErrConflict if the frame cannot become a JPEG.
+	JPEG(f *wire.ConsumedFrame, data []byte) ([]byte, error)
+	Close()
+}
 
 // Pictures turns raw frames into JPEGs for a request that asks for pictures.
 type Pictures struct {
-	*rawjpeg.Reader
-	required bool // by ?format=jpeg
-	accepted bool // by the Accept header, or by ffmpeg's User-Agent
+	encoder  JPEGEncoder // nil if none is wanted, or the agent has none
+	required bool        // by ?format=jpeg
+	accepted bool        // by the Accept header, or by ffmpeg's User-Agent
 }
 
-// PicturesFor reads what a request asks for. Close the result.
-func PicturesFor(c *gin.Context, pool *rawjpeg.Pool) (*Pictures, error) {
+// PicturesFor reads what a request asks for. Close the result. If open is nil, raw frames cannot become JPEGs.
+func PicturesFor(c *gin.Context, open func() JPEGEncoder) (*Pictures, error) {
 	format := c.Query("format")
 	if format != "" && format != "jpeg" {
 		return nil, wire.InField("format", wire.Errorf(wire.CodeInvalidArgument, "%q is unknown: give jpeg, or leave it out for the stored bytes", Clip(format)))
@@ -30,7 +36,18 @@ func PicturesFor(c *gin.Context, pool *rawjpeg.Pool) (*Pictures, error) {
 	accepted := namesImages(c.GetHeader("Accept")) || strings.HasPrefix(c.GetHeader("User-Agent"), "Lavf/")
 
 	c.Writer.Header().Add("Vary", "Accept, User-Agent")
-	return &Pictures{Reader: pool.Open(), required: format != "", accepted: accepted}, nil
+	p := &Pictures{required: format != "", accepted: accepted}
+	if p.Wanted() && open != nil {
+		p.encoder = open()
+	}
+	return p, nil
+}
+
+// Close releases the encoder.
+func (p *Pictures) Close() {
+	if p.encoder != nil {
+		p.encoder.Close()
+	}
 }
 
 // Wanted reports whether the request asks for pictures.
@@ -43,12 +60,22 @@ func (p *Pictures) Convert(f *wire.ConsumedFrame, data []byte) ([]byte, error) {
 		return data, nil
 	}
 
-	jpeg, err := p.JPEG(f, data)
+	jpeg, err := p.jpegOf(f, data)
 	if errors.Is(err, wire.ErrConflict) && !p.required {
 		return data, nil
 	}
 	f.Format = "jpeg"
 	return jpeg, err
+}
+
+func (p *Pictures) jpegOf(f *wire.ConsumedFrame, data []byte) ([]byte, error) {
+	switch {
+	case p.encoder != nil:
+		return p.encoder.JPEG(f, data)
+	case f.Format == "jpeg":
+		return data, nil
+	}
+	return nil, wire.Errorf(wire.CodeConflict, "this agent cannot turn the frames of %s into JPEGs: read them as they are", f.Source)
 }
 
 // javaDefault begins the Accept header that Java's HttpURLConnection sends unasked. Such programs

@@ -18,6 +18,7 @@ import (
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/cameras/video"
+	"github.com/framedb/framedb/internal/lib/images"
 )
 
 // videoFrames is the length of the generated video. It exceeds wire.RunWindow.
@@ -37,7 +38,7 @@ func playVideo(ctx context.Context, db *client.FrameDB, o Options, tag wire.Node
 	path, want := filepath.Join(dir, "demo.mp4"), videoFrames
 	err = video.Run(ctx, "", nil, nil, "-f", "lavfi", "-i", "testsrc2=size=320x180:rate=25", "-frames:v", strconv.Itoa(want), "-c:v", "mpeg4", "-q:v", "3", "file:"+path)
 	switch {
-	case errors.Is(err, video.ErrNoFFmpeg):
+	case errors.Is(err, images.ErrNoFFmpeg):
 		o.Note("no video is decoded: " + err.Error())
 		want = 0
 	case err != nil:

@@ -61,7 +61,7 @@ func (f *feeder) all(ctx context.Context, inputs []ingestInput) error {
 
 // concernsAll reports whether the later inputs would fail with the same error.
 func concernsAll(err error) bool {
-	return errors.Is(err, wire.ErrUnavailable) || errors.Is(err, video.ErrNoFFmpeg)
+	return errors.Is(err, wire.ErrUnavailable) || errors.Is(err, images.ErrNoFFmpeg)
 }
 
 func (f *feeder) file(ctx context.Context, input ingestInput) error {

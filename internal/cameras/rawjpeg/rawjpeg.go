@@ -11,6 +11,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/cameras/video"
+	"github.com/framedb/framedb/internal/lib/images"
 )
 
 const (
@@ -85,7 +86,7 @@ func (r *Reader) JPEG(f *wire.ConsumedFrame, data []byte) ([]byte, error) {
 	}
 
 	jpeg, err := e.encode(r.pool.FFmpeg, frameName{f.ID, f.Key}, data)
-	if errors.Is(err, video.ErrNoFFmpeg) {
+	if errors.Is(err, images.ErrNoFFmpeg) {
 		return nil, wire.Errorf(wire.CodeConflict, "the raw frames of %s cannot become JPEGs: %v", f.Source, err)
 	} else if err != nil {
 		return nil, wire.Errorf(wire.CodeUnavailable, "encoding a frame of %s: %v", f.Source, err)

@@ -20,7 +20,7 @@ type Decoder struct {
 // DecodeStream decodes r, whose format is named as in ffmpeg, such as "mpegts". Frames keep the
 // stream's own PTS. The caller must close the Decoder.
 //
-// Errors: ErrNoFFmpeg; ErrInvalidArgument for the options.
+// Errors: images.ErrNoFFmpeg; ErrInvalidArgument for the options.
 func DecodeStream(ctx context.Context, r io.Reader, format string, opts Options) (*Decoder, error) {
 	return decodeStdin(ctx, r, []string{"-protocol_whitelist", "pipe", "-f", format, "-i", "pipe:0"}, opts)
 }

@@ -23,7 +23,7 @@ type Encoder struct {
 
 // StartEncoder starts ffmpeg. format is one of its pixel formats. Call Close.
 //
-// Errors: ErrNoFFmpeg.
+// Errors: images.ErrNoFFmpeg.
 func StartEncoder(program, format string, width, height int) (*Encoder, error) {
 	stdin, in, err := os.Pipe()
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/lib/images"
 )
 
 // Failure is why a connection to a camera ended. It has no secrets. Cause is one such as wire.CauseLogin.
@@ -43,7 +44,7 @@ func failureOf(err error) *Failure {
 		err = e.Err // without the URL
 	}
 	switch e, isNetwork := errors.AsType[*net.OpError](err); {
-	case errors.Is(err, ErrNoFFmpeg):
+	case errors.Is(err, images.ErrNoFFmpeg):
 		return &Failure{wire.CauseNoFFmpeg, "install version 5.1 or later, or name it in the agent's setting ffmpeg"}
 	case errors.Is(err, ErrOldFFmpeg) || errors.Is(err, ErrNoAccelerator):
 		return &Failure{wire.CauseBadFFmpeg, err.Error()}

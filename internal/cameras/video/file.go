@@ -50,7 +50,7 @@ type File struct {
 
 // Decode starts decoding. PTS counts from the start of the file. The caller must close the Decoder.
 //
-// Errors: ErrNoFFmpeg; ErrInvalidArgument for the options.
+// Errors: images.ErrNoFFmpeg; ErrInvalidArgument for the options.
 func (f File) Decode(ctx context.Context, opts Options) (*Decoder, error) {
 	r := &fileReader{ctx: ctx, file: f, slot: -1, plan: plan{
 		Options: opts, track: f.track, transfer: f.transfer, isOdd: f.width%2+f.height%2 > 0,

@@ -16,6 +16,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/cameras/video"
+	"github.com/framedb/framedb/internal/lib/images"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/internal/test/testkit/videotest"
 )
@@ -246,7 +247,7 @@ func TestProbeRefusesNonVideo(t *testing.T) {
 	if _, err := video.Probe(t.Context(), "", filepath.Join(dir, "absent")); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("an absent file: %v", err)
 	}
-	if _, err := video.Probe(t.Context(), filepath.Join(dir, "ffmpeg"), good); !errors.Is(err, video.ErrNoFFmpeg) {
+	if _, err := video.Probe(t.Context(), filepath.Join(dir, "ffmpeg"), good); !errors.Is(err, images.ErrNoFFmpeg) {
 		t.Errorf("without ffmpeg: %v", err)
 	}
 }

@@ -9,35 +9,9 @@ import (
 	"net"
 	"slices"
 	"strings"
+
+	"github.com/framedb/framedb/internal/lib/images"
 )
-
-// MaxPhotoPixels bounds one tile of a photo. It suffices for a photo of 64 megapixels.
-const MaxPhotoPixels = 64 << 20
-
-// PhotoFormat is ffmpeg's name for the format of a Photo's data.
-type PhotoFormat string
-
-const (
-	PhotoJPEG PhotoFormat = "jpeg_pipe"
-	PhotoTIFF PhotoFormat = "tiff_pipe"
-	PhotoHEVC PhotoFormat = "hevc" // with start codes
-	PhotoAV1  PhotoFormat = "obu"  // with temporal delimiters
-)
-
-// Photo is an image that consists of one or more tiles of the same size.
-type Photo struct {
-	Format PhotoFormat
-	// Data has one frame for each tile, row by row, in any number of pieces. A TIFF is one piece.
-	Data [][]byte
-	// Tile is the size of a tile. Grid has the numbers of columns and rows.
-	Tile, Grid image.Point
-	// Visible is the part of the joined tiles that is shown. It is not empty.
-	Visible image.Rectangle
-	// Orientation is the EXIF orientation, from 1 to 8.
-	Orientation int
-	// OnWhite takes a fourth channel for alpha, and puts the image on white.
-	OnWhite bool
-}
 
 // ErrNotPhoto is returned when ffmpeg cannot decode a photo.
 var ErrNotPhoto = errors.New("ffmpeg cannot decode it")
@@ -45,36 +19,36 @@ var ErrNotPhoto = errors.New("ffmpeg cannot decode it")
 // ShrinkPhoto returns an image as an upright JPEG of a size. It uses one core, and the memory of Poster.
 // The caller bounds its time with ctx.
 //
-// Errors: ErrNoFFmpeg, ErrNotPhoto, ErrPosterMemory, ctx's.
-func ShrinkPhoto(ctx context.Context, program string, photo Photo, size image.Point) ([]byte, error) {
+// Errors: images.ErrNoFFmpeg, ErrNotPhoto, images.ErrPosterMemory, ctx's.
+func ShrinkPhoto(ctx context.Context, program string, photo images.Photo, size image.Point) ([]byte, error) {
 	input := fmt.Sprintf("-max_alloc %d -max_pixels %d -threads 1 -filter_threads 1 -noautorotate -protocol_whitelist pipe -f %s",
-		maxPosterAllocation, MaxPhotoPixels, photo.Format)
-	if photo.Format == PhotoTIFF { // ffmpeg cannot find its end
+		maxPosterAllocation, images.MaxPhotoPixels, photo.Format)
+	if photo.Format == images.PhotoTIFF { // ffmpeg cannot find its end
 		input += fmt.Sprintf(" -frame_size %d", len(photo.Data[0]))
 	}
 
 	var jpeg bytes.Buffer
-	args := slices.Concat(quietArgs(), strings.Fields(input), []string{"-i", "pipe:0", "-vf", photo.filters(size)}, strings.Fields(posterOutput))
+	args := slices.Concat(quietArgs(), strings.Fields(input), []string{"-i", "pipe:0", "-vf", photoFilters(photo, size)}, strings.Fields(posterOutput))
 	data := net.Buffers(slices.Clone(photo.Data))
 	p := &process{program: program, args: args, stdin: &data, stdout: &jpeg}
 	if err := p.start(ctx); err != nil {
 		return nil, err
 	}
-	wasKilled := p.killAbove(maxPosterMemory)
+	wasKilled := p.killAbove(images.MaxPosterMemory)
 
 	switch err := p.wait(); {
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	case wasKilled:
-		return nil, ErrPosterMemory
+		return nil, images.ErrPosterMemory
 	case err != nil || jpeg.Len() == 0:
 		return nil, ErrNotPhoto
 	}
 	return jpeg.Bytes(), nil
 }
 
-// filters scales each tile before it joins them, so that the whole image never exists at its full size.
-func (photo Photo) filters(size image.Point) string {
+// photoFilters scales each tile before it joins them, so that the whole image never exists at its full size.
+func photoFilters(photo images.Photo, size image.Point) string {
 	stored := size
 	if photo.Orientation >= 5 {
 		stored = image.Pt(size.Y, size.X)

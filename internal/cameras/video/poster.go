@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/framedb/framedb/internal/lib/images"
 )
 
 // A few bytes can declare any dimensions, so these bound the memory of ffmpeg. They suffice for 4K.
@@ -17,25 +19,19 @@ const (
 	maxPosterAllocation = 128 << 20
 )
 
-// maxPosterMemory bounds ffmpeg as a whole, which decodes frames of each track when it opens a file.
-// Its memory is watched, because some of its libraries hang when an allocation is refused.
-const (
-	maxPosterMemory = 512 << 20
-	memoryInterval  = 20 * time.Millisecond
-)
+// memoryInterval is how often the memory of ffmpeg is compared with images.MaxPosterMemory. It is watched,
+// because some of its libraries hang when an allocation is refused.
+const memoryInterval = 20 * time.Millisecond
 
 // posterOutput makes ffmpeg write one JPEG.
 const posterOutput = "-map 0:V:0 -frames:v 1 -threads 1 -c:v mjpeg -pix_fmt yuvj420p -q:v 3 -f image2pipe pipe:1"
 
-// ErrPosterMemory is returned when ffmpeg has been ended because of its memory.
-var ErrPosterMemory = fmt.Errorf("it needs more than %d MiB to decode", maxPosterMemory>>20)
-
 // Poster returns the first frame at or after a position as an upright JPEG. It uses one core, and
 // reads only the ranges that ffmpeg needs. The caller bounds its time with ctx.
 //
-// Errors: ErrNoFFmpeg, ErrNotVideo, ErrUnreadable, ErrPosterMemory, ctx's.
+// Errors: images.ErrNoFFmpeg, images.ErrNoPoster, ErrUnreadable, images.ErrPosterMemory, ctx's.
 func Poster(ctx context.Context, program string, content *io.SectionReader, position time.Duration) ([]byte, error) {
-	return posterWithin(ctx, maxPosterMemory, program, content, position)
+	return posterWithin(ctx, images.MaxPosterMemory, program, content, position)
 }
 
 func posterWithin(ctx context.Context, memory int64, program string, content *io.SectionReader, position time.Duration) ([]byte, error) {
@@ -57,11 +53,11 @@ func posterWithin(ctx context.Context, memory int64, program string, content *io
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	case wasKilled:
-		return nil, ErrPosterMemory
+		return nil, images.ErrPosterMemory
 	case errors.Is(err, ErrUnreadable):
 		return nil, err
 	case err != nil || jpeg.Len() == 0:
-		return nil, fmt.Errorf("%w: it is broken, is larger than 4K, or has no frame at that position", ErrNotVideo)
+		return nil, images.ErrNoPoster
 	}
 	return jpeg.Bytes(), nil
 }

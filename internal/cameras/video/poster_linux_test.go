@@ -6,6 +6,8 @@ import (
 	"io"
 	"testing"
 	"time"
+
+	"github.com/framedb/framedb/internal/lib/images"
 )
 
 // stalledContent keeps ffmpeg waiting until it is closed.
@@ -23,7 +25,7 @@ func TestPosterEndsAnFFmpegThatTakesTooMuchMemory(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 
-	if _, err := posterWithin(ctx, 1<<20, "", io.NewSectionReader(content, 0, 1000), 0); !errors.Is(err, ErrPosterMemory) {
-		t.Errorf("got %v, want %v", err, ErrPosterMemory)
+	if _, err := posterWithin(ctx, 1<<20, "", io.NewSectionReader(content, 0, 1000), 0); !errors.Is(err, images.ErrPosterMemory) {
+		t.Errorf("got %v, want %v", err, images.ErrPosterMemory)
 	}
 }

@@ -30,7 +30,7 @@ const containers = "mov,matroska,avi,mpegts,mpeg,flv,asf,ogg,mxf,nut,dv,dhav,ivf
 // Probe reads the header of a file. The empty program means "ffmpeg" in PATH. It asks the ffprobe
 // beside that program, or else reads ffmpeg's report, which says less.
 //
-// Errors: ErrNotVideo, ErrNoFFmpeg, those of os.Open, ctx's.
+// Errors: ErrNotVideo, images.ErrNoFFmpeg, those of os.Open, ctx's.
 func Probe(ctx context.Context, program, path string) (File, error) {
 	if info, err := os.Stat(path); err != nil {
 		return File{}, err

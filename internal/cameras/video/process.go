@@ -13,25 +13,24 @@ import (
 	"sync"
 	"syscall"
 	"time"
-)
 
-// ErrNoFFmpeg is returned when the program cannot be found.
-var ErrNoFFmpeg = errors.New("ffmpeg is not installed")
+	"github.com/framedb/framedb/internal/lib/images"
+)
 
 // Find returns the path of ffmpeg. The empty program means "ffmpeg" in PATH.
 //
-// Errors: ErrNoFFmpeg.
+// Errors: images.ErrNoFFmpeg.
 func Find(program string) (string, error) {
 	path, err := exec.LookPath(cmp.Or(program, "ffmpeg"))
 	if err != nil {
-		return "", fmt.Errorf("%w: video needs version 5.1 or later, such as from `apt install ffmpeg` (%v)", ErrNoFFmpeg, err)
+		return "", fmt.Errorf("%w: video needs version 5.1 or later, such as from `apt install ffmpeg` (%v)", images.ErrNoFFmpeg, err)
 	}
 	return path, nil
 }
 
 // Run runs ffmpeg until it ends or ctx does. stdin and stdout may be nil.
 //
-// Errors: ErrNoFFmpeg; ctx's; else one with ffmpeg's last messages.
+// Errors: images.ErrNoFFmpeg; ctx's; else one with ffmpeg's last messages.
 func Run(ctx context.Context, program string, stdin io.Reader, stdout io.Writer, args ...string) error {
 	p := &process{program: program, args: slices.Concat(quietArgs(), args), stdin: stdin, stdout: stdout}
 	if err := p.start(ctx); err != nil {

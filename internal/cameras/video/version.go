@@ -25,7 +25,7 @@ var (
 
 // Check reports whether the program and the accelerator of opts can be used. It starts ffmpeg.
 //
-// Errors: ErrNoFFmpeg, ErrOldFFmpeg, ErrNoAccelerator, those of Run.
+// Errors: images.ErrNoFFmpeg, ErrOldFFmpeg, ErrNoAccelerator, those of Run.
 func Check(ctx context.Context, opts Options) error {
 	if err := CheckAccelerator(opts.HWAccel); err != nil {
 		return err

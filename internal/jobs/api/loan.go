@@ -13,7 +13,7 @@ import (
 
 // BorrowKeys takes a program's AWS credentials for as long as its connection lasts.
 func (s *Service) BorrowKeys(c *gin.Context) (web.Reply, error) {
-	loans := s.cfg.Buckets.Links().Loans()
+	loans := s.cfg.Loans
 	if loans == nil || !web.Trusted(c.Request) {
 		return web.Reply{}, wire.Errorf(wire.CodeInvalidArgument,
 			"only a personal agent takes a program's credentials, and only through its socket: any other agent needs the setting origins")

@@ -13,6 +13,7 @@ import (
 	"github.com/framedb/framedb/httpapi/objectguard"
 	"github.com/framedb/framedb/httpapi/web"
 	"github.com/framedb/framedb/internal/jobs"
+	"github.com/framedb/framedb/internal/jobs/keyloan"
 	"github.com/framedb/framedb/internal/persistent/bodies"
 	"github.com/framedb/framedb/internal/persistent/buckets"
 	"github.com/framedb/framedb/raftstore/state"
@@ -28,6 +29,7 @@ type Config struct {
 	Alive   func(wire.NodeName) bool
 	Store   func(wire.FrameDBID) *objects.Store
 	Buckets *buckets.Service // nil where there are no buckets
+	Loans   *keyloan.Loans   // nil unless the agent takes the credentials of programs
 	Logger  *slog.Logger
 	Warning string // httpapi.Config.JobWarning
 	// IsPersonal is that of httpapi.Config.

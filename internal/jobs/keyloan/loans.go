@@ -30,7 +30,7 @@ type loan struct {
 }
 
 // Of returns the readers that the context's programs lend for exactly this URL, or nil.
-func (l *Loans) Of(ctx context.Context, url s3url.URL) (readers Readers) {
+func (l *Loans) Of(ctx context.Context, url s3url.URL) (readers s3client.Readers) {
 	programs, isViewer := caller.AllOf(ctx), caller.Of(ctx) == caller.Viewer
 
 	l.mu.Lock()

@@ -17,6 +17,7 @@ import (
 
 	"github.com/framedb/framedb/internal/lib/caller"
 	"github.com/framedb/framedb/internal/persistent/awschain"
+	"github.com/framedb/framedb/internal/persistent/s3client"
 	"github.com/framedb/framedb/internal/persistent/s3url"
 	"github.com/framedb/framedb/internal/test/testkit/s3test"
 )
@@ -36,7 +37,7 @@ func TestLoanEndsWithItsConnection(t *testing.T) {
 	}
 
 	ctx := caller.With(t.Context(), "red")
-	var during Readers
+	var during s3client.Readers
 	keys := awschain.Keys{Access: s3test.AccessKey, Secret: s3test.SecretKey}
 	err := answer(t.Context(), program, bufio.NewScanner(program), keys, func() {
 		during = loans.Of(ctx, url)
@@ -72,7 +73,7 @@ func TestBorrowerWaitsOnlyOnceForASilentProgram(t *testing.T) {
 		for _, wantWait := range []bool{true, false} {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			_, err := b.keys(ctx)
-			if hasWaited := ctx.Err() != nil; hasWaited != wantWait || !mayBeOfCredentials(err) {
+			if hasWaited := ctx.Err() != nil; hasWaited != wantWait || !s3client.MayBeOfCredentials(err) {
 				t.Errorf("got %v and a wait: %v, want an error of credentials and a wait: %v", err, hasWaited, wantWait)
 			}
 			cancel()

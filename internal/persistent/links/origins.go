@@ -1,6 +1,7 @@
 package links
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -14,7 +15,6 @@ import (
 	"syscall"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/jobs/keyloan"
 	"github.com/framedb/framedb/internal/persistent/s3client"
 	"github.com/framedb/framedb/internal/persistent/s3url"
 )
@@ -39,8 +39,9 @@ type OriginsConfig struct {
 	ReservedName string
 	// FollowsFiles lets a link that this agent has granted follow each symbolic link to a file, unless that is reserved.
 	FollowsFiles bool
-	// Borrows reads URLs with the credentials that programs lend.
-	Borrows bool
+	// Lent returns the readers that the programs of ctx lend for a URL, or nil. If it is set, URLs are read
+	// only through them.
+	Lent func(ctx context.Context, url s3url.URL) s3client.Readers
 }
 
 // Origins says what an agent may read. Without tokens the API is open, so this alone keeps a link from
@@ -56,7 +57,7 @@ type Origins struct {
 	followsFiles bool
 	// locations has the place of each reader.
 	locations map[string]s3url.URL
-	loans     *keyloan.Loans // nil unless the agent borrows
+	lent      func(context.Context, s3url.URL) s3client.Readers // nil unless the agent borrows
 }
 
 // NewOrigins opens no connection and no origin. The Service that gets the result closes it.
@@ -65,6 +66,7 @@ type Origins struct {
 func NewOrigins(cfg OriginsConfig) (*Origins, error) {
 	o := &Origins{isDev: cfg.Dev, readers: map[string]*s3client.Reader{}, reserved: []string{"/proc", "/sys", "/dev"}}
 	o.followsFiles, o.reservedName = cfg.FollowsFiles, cfg.ReservedName
+	o.lent = cfg.Lent
 	for _, dir := range cfg.Directories {
 		o.directories = append(o.directories, filepath.Clean(dir))
 	}
@@ -81,10 +83,6 @@ func NewOrigins(cfg OriginsConfig) (*Origins, error) {
 		if info, err := os.Stat(path); err == nil && info.IsDir() {
 			o.reservedDirs = append(o.reservedDirs, info)
 		}
-	}
-
-	if cfg.Borrows {
-		o.loans = &keyloan.Loans{}
 	}
 
 	o.locations = map[string]s3url.URL{}

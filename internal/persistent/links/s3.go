@@ -10,7 +10,7 @@ import (
 	"github.com/framedb/framedb/internal/persistent/s3client"
 )
 
-// s3Reader is a *s3client.Reader, or keyloan.Readers.
+// s3Reader is a *s3client.Reader, or s3client.Readers.
 type s3Reader interface {
 	Location() string
 	Stat(ctx context.Context, key string) (s3client.Object, bool, error)

@@ -10,21 +10,12 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/jobs/keyloan"
 	"github.com/framedb/framedb/internal/persistent/s3client"
 	"github.com/framedb/framedb/internal/persistent/s3url"
 )
 
 // The link of a job on a URL names no entry of the setting origins. A personal agent reads it with the credentials
 // that the caller lends, and any other agent through an entry that covers the URL.
-
-// Loans returns nil unless this agent takes the credentials of programs.
-func (s *Service) Loans() *keyloan.Loans {
-	if s == nil {
-		return nil
-	}
-	return s.cfg.Origins.loans
-}
 
 // Locate gives a URL the server of the entries that cover it, unless it has one.
 //
@@ -33,7 +24,7 @@ func (s *Service) Locate(url s3url.URL) (s3url.URL, error) {
 	if url.Server != "" {
 		return url, nil
 	}
-	if s.Loans() != nil {
+	if s.cfg.Origins.lent != nil {
 		return url, wire.Errorf(wire.CodeInvalidArgument,
 			"the personal agent reads %s with a program's credentials: use Python or framedb job run, with the address personal or with none", url)
 	}
@@ -86,8 +77,8 @@ func (l *link) openURL(ctx context.Context, url s3url.URL, w *watch) (tree, erro
 	origins := l.service.cfg.Origins
 	t := &s3Tree{origin: url.String(), prefix: url.Prefix, selection: l.selection(), watch: w}
 
-	if origins.loans != nil {
-		readers := origins.loans.Of(ctx, url)
+	if origins.lent != nil {
+		readers := origins.lent(ctx, url)
 		if readers == nil {
 			return nil, errNoLoan(url)
 		}
@@ -106,13 +97,13 @@ func (l *link) openURL(ctx context.Context, url s3url.URL, w *watch) (tree, erro
 // isLent reports whether the link is read with a program's credentials. Only jobs and their readers scan it then.
 func (l *link) isLent() bool {
 	_, isURL := s3url.FromOrigin(l.Origin)
-	return isURL && l.service.Loans() != nil
+	return isURL && l.service.cfg.Origins.lent != nil
 }
 
 // checkLoan fails for a link that needs a program's credentials, while the caller lends none. That is its usual state, so
 // nobody records or reports it.
 func (l *link) checkLoan(ctx context.Context) error {
-	if url, _ := s3url.FromOrigin(l.Origin); l.isLent() && l.service.Loans().Of(ctx, url) == nil {
+	if url, _ := s3url.FromOrigin(l.Origin); l.isLent() && l.service.cfg.Origins.lent(ctx, url) == nil {
 		return errNoLoan(url)
 	}
 	return nil
@@ -138,7 +129,7 @@ func errNoLoan(url s3url.URL) error {
 // checkURL does not count the object by which S3's console marks an empty folder.
 func checkURL(ctx context.Context, t *s3Tree) error {
 	// The loan has just listed the prefix, which saves a round trip.
-	if lent, isLent := t.reader.(keyloan.Readers); isLent && len(lent[0].ProbedKey()) > len(t.prefix) {
+	if lent, isLent := t.reader.(s3client.Readers); isLent && len(lent[0].ProbedKey()) > len(t.prefix) {
 		return nil
 	}
 

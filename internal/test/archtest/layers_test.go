@@ -35,12 +35,6 @@ var uncut = []string{
 	"actors/ingest/intake",
 	"httpapi/ingestapi",
 	"internal/routing/placement",
-
-	"httpapi/frameapi",
-	"httpapi/objectapi",
-	"httpapi/thumbnail",
-	"httpapi/web",
-	"internal/persistent/links",
 }
 
 // shared lists what any level may import: types, tables and frameworks that decide nothing.

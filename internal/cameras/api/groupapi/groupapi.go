@@ -7,7 +7,6 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/control"
 	"github.com/framedb/framedb/httpapi/web"
-	"github.com/framedb/framedb/internal/cameras/rawjpeg"
 	"github.com/framedb/framedb/internal/cameras/runs"
 	"github.com/framedb/framedb/internal/memory/clusterpool"
 )
@@ -22,7 +21,7 @@ type Config struct {
 	Web      *web.Server
 	Control  *control.Service
 	Clusters *clusterpool.Pool
-	JPEGs    *rawjpeg.Pool
+	JPEGs    func() web.JPEGEncoder
 	Stopping context.Context
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/framedb/framedb/httpapi/web"
 	"github.com/framedb/framedb/internal/cameras/recording"
 	"github.com/framedb/framedb/internal/cameras/video"
+	"github.com/framedb/framedb/internal/lib/images"
 	"github.com/framedb/framedb/internal/persistent/recorded"
 )
 
@@ -125,7 +126,7 @@ func (s *Service) send(c *gin.Context, r request, as answer) (web.Reply, error) 
 	switch err = as.write(ctx, &reader, out, found.Segments, r.period); {
 	case err != nil && out.Begun():
 		s.abort(ctx, c, r, err)
-	case errors.Is(err, video.ErrNoFFmpeg):
+	case errors.Is(err, images.ErrNoFFmpeg):
 		err = wire.Errorf(wire.CodeConflict, "node %s: %v", s.cfg.Node, err)
 	case wire.CodeOf(err) == wire.CodeInternal && ctx.Err() == nil && !errors.Is(err, context.DeadlineExceeded):
 		s.cfg.Logger.Warn("a recording cannot be read", "source", r.source, "err", err)

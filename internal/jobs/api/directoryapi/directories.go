@@ -1,4 +1,4 @@
-package control
+package directoryapi
 
 import (
 	"path"
@@ -6,17 +6,18 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/control"
 	"github.com/framedb/framedb/internal/lib/glob"
 	"github.com/framedb/framedb/internal/lib/personal"
 	"github.com/framedb/framedb/internal/persistent/dirbucket"
 	"github.com/framedb/framedb/internal/persistent/s3url"
 )
 
-// FindDirectory returns the bucket of a directory of this node. If fileID is not empty, the agent must
+// findDirectory returns the bucket of a directory of this node. If fileID is not empty, the agent must
 // see that directory at the path.
 //
 // Errors: ErrNotFound and ErrInvalidArgument, both with Field "path".
-func (s *Service) FindDirectory(c *gin.Context, dir, fileID string) (wire.Directory, error) {
+func (s *Service) findDirectory(c *gin.Context, dir, fileID string) (wire.Directory, error) {
 	if s3url.Is(dir) {
 		found, _, err := s.findURL(dir)
 		return found, err
@@ -28,7 +29,7 @@ func (s *Service) FindDirectory(c *gin.Context, dir, fileID string) (wire.Direct
 	found, link := s.directoryAt(dir)
 	if link == nil && fileID != "" && s.cfg.IsPersonal { // so that a program can still choose a temporary agent
 		spec := wire.LinkSpec{Folder: dirbucket.Folder, Origin: dir, Node: s.cfg.Node}
-		if err := s.checkSameDirectory(c, spec, fileID, s.isGranted(c)); err != nil {
+		if err := s.checkSameDirectory(c, spec, fileID, s.cfg.Control.IsGranted(c)); err != nil {
 			return found, err
 		}
 	}
@@ -42,10 +43,10 @@ func (s *Service) FindDirectory(c *gin.Context, dir, fileID string) (wire.Direct
 	return found, s.checkSameDirectory(c, link.LinkSpec, fileID, link.GrantedBy == s.cfg.Node)
 }
 
-// LinkDirectory gives a directory of this node its bucket and its link, unless it has them.
+// linkDirectory gives a directory of this node its bucket and its link, unless it has them.
 //
 // Errors: ErrInvalidArgument; for a move, ErrNotFound and ErrConflict; those of CreateLink.
-func (s *Service) LinkDirectory(c *gin.Context, in wire.LinkDirectory) (wire.Directory, error) {
+func (s *Service) linkDirectory(c *gin.Context, in wire.LinkDirectory) (wire.Directory, error) {
 	if s3url.Is(in.Path) {
 		return s.linkURL(c, in)
 	}
@@ -54,7 +55,7 @@ func (s *Service) LinkDirectory(c *gin.Context, in wire.LinkDirectory) (wire.Dir
 	}
 
 	spec := wire.LinkSpec{Folder: dirbucket.Folder, Origin: in.Path, Node: s.cfg.Node}
-	if err := s.checkSameDirectory(c, spec, in.FileID, s.cfg.Buckets != nil && s.isGranted(c)); err != nil {
+	if err := s.checkSameDirectory(c, spec, in.FileID, s.cfg.Buckets != nil && s.cfg.Control.IsGranted(c)); err != nil {
 		return wire.Directory{}, err
 	}
 
@@ -73,12 +74,12 @@ func (s *Service) LinkDirectory(c *gin.Context, in wire.LinkDirectory) (wire.Dir
 
 	bucket := dirbucket.Name(s.cfg.Node, in.Path, s.isTakenForDirectory)
 	s.cfg.Buckets.Links().ScanOnDemand(bucket, in.Files != "")
-	_, err := s.CreateLink(c, bucket, spec)
+	_, err := s.cfg.Control.CreateLink(c, bucket, spec)
 	return wire.Directory{Path: in.Path, Bucket: bucket, Folder: spec.Folder}, err
 }
 
-// CheckFiles refuses a pattern that is invalid.
-func (s *Service) CheckFiles(files string) error {
+// checkFiles refuses a pattern that is invalid.
+func checkFiles(files string) error {
 	if files == "" {
 		return nil
 	}
@@ -90,7 +91,7 @@ func (s *Service) CheckFiles(files string) error {
 
 // directoryAt returns a nil link if the directory has no bucket.
 func (s *Service) directoryAt(dir string) (wire.Directory, *wire.Link) {
-	view := s.cfg.Store.View()
+	view := s.cfg.View()
 	found, exists := dirbucket.Find(view.PersistentInstances(), s.cfg.Node, dir)
 	if !exists {
 		return found, nil
@@ -102,18 +103,18 @@ func (s *Service) directoryAt(dir string) (wire.Directory, *wire.Link) {
 
 // isTakenForDirectory leaves the name of a bucket without links free. A crash has come between the two.
 func (s *Service) isTakenForDirectory(name wire.FrameDBID) bool {
-	view := s.cfg.Store.View()
+	view := s.cfg.View()
 	if p, found := view.Persistent(name); found {
 		return p.Bodies == nil || len(p.Links) > 0 || p.Status.Phase == wire.PhaseRemoving
 	}
-	return isNameTaken(view, name) || len(view.BucketsOf(name)) > 0
+	return control.IsNameTaken(view, name) || len(view.BucketsOf(name)) > 0
 }
 
 // checkSameDirectory keeps a program on another machine, or in a container, from getting other files
 // than those that it has named.
 func (s *Service) checkSameDirectory(c *gin.Context, spec wire.LinkSpec, fileID string, isGranted bool) error {
 	if s.cfg.Buckets == nil {
-		return errNoOrigins()
+		return control.NoOrigins()
 	}
 
 	const remedy = "Or link the directory as the agent sees it, with framedb bucket link BUCKET/FOLDER/ PATH, and give the job BUCKET/FOLDER/"

@@ -1,17 +1,18 @@
-package control
+package directoryapi
 
 import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/control"
 	"github.com/framedb/framedb/internal/persistent/dirbucket"
 	"github.com/framedb/framedb/internal/persistent/s3url"
 )
 
-// findURL is FindDirectory for a prefix in S3. It sends no request there. It also returns the URL with its server.
+// findURL is findDirectory for a prefix in S3. It sends no request there. It also returns the URL with its server.
 func (s *Service) findURL(text string) (wire.Directory, s3url.URL, error) {
 	if s.cfg.Buckets == nil {
-		return wire.Directory{}, s3url.URL{}, errNoOrigins()
+		return wire.Directory{}, s3url.URL{}, control.NoOrigins()
 	}
 
 	url, err := s3url.Parse(text)
@@ -22,7 +23,7 @@ func (s *Service) findURL(text string) (wire.Directory, s3url.URL, error) {
 		return wire.Directory{}, url, wire.InField("path", err)
 	}
 
-	all := s.cfg.Store.View().PersistentInstances()
+	all := s.cfg.View().PersistentInstances()
 	if found, exists := dirbucket.Find(all, "", url.Origin()); exists {
 		return found, url, nil
 	}
@@ -34,7 +35,7 @@ func (s *Service) findURL(text string) (wire.Directory, s3url.URL, error) {
 	return wire.Directory{}, url, wire.InField("path", wire.Errorf(wire.CodeNotFound, "no job has run on %s at %s: %s", url, url.Server, remedy))
 }
 
-// linkURL is LinkDirectory for a prefix in S3. The bucket's name does not depend on the agent that is asked.
+// linkURL is linkDirectory for a prefix in S3. The bucket's name does not depend on the agent that is asked.
 func (s *Service) linkURL(c *gin.Context, in wire.LinkDirectory) (wire.Directory, error) {
 	if in.MovedFrom != "" {
 		return wire.Directory{}, wire.InField("moved_from", wire.Errorf(wire.CodeInvalidArgument,
@@ -52,6 +53,6 @@ func (s *Service) linkURL(c *gin.Context, in wire.LinkDirectory) (wire.Directory
 	}
 
 	bucket := dirbucket.Name("", url.Origin(), s.isTakenForDirectory)
-	_, err = s.CreateLink(c, bucket, wire.LinkSpec{Folder: dirbucket.Folder, Origin: url.Origin()})
+	_, err = s.cfg.Control.CreateLink(c, bucket, wire.LinkSpec{Folder: dirbucket.Folder, Origin: url.Origin()})
 	return wire.Directory{Path: url.String(), Bucket: bucket, Folder: dirbucket.Folder}, err
 }

@@ -1,4 +1,4 @@
-package control
+package directoryapi
 
 import (
 	"context"
@@ -42,11 +42,11 @@ func (s *Service) moveDirectory(c *gin.Context, from, to string) (wire.Directory
 	for _, move := range moves {
 		// The displaced bucket stays, because a running worker may just have stored its first result.
 		if move.displaced != "" {
-			if _, err := s.RemoveLink(c, move.displaced, dirbucket.Folder); err != nil {
+			if _, err := s.cfg.Control.RemoveLink(c, move.displaced, dirbucket.Folder); err != nil {
 				return wire.Directory{}, err
 			}
 		}
-		if _, err := s.CreateLink(c, move.bucket, move.spec); err != nil {
+		if _, err := s.cfg.Control.CreateLink(c, move.bucket, move.spec); err != nil {
 			return wire.Directory{}, err
 		}
 	}
@@ -57,7 +57,7 @@ func (s *Service) moveDirectory(c *gin.Context, from, to string) (wire.Directory
 // also leaves out a subdirectory that has results there.
 func (s *Service) planMoves(c *gin.Context, from, to string) (moves []directoryMove, err error) {
 	ctx := c.Request.Context()
-	all := dirbucket.Below(s.cfg.Store.View().PersistentInstances(), s.cfg.Node, from)
+	all := dirbucket.Below(s.cfg.View().PersistentInstances(), s.cfg.Node, from)
 
 	for _, p := range all {
 		move := directoryMove{bucket: p.ID, spec: dirbucket.LinkOf(p).LinkSpec}
@@ -65,7 +65,7 @@ func (s *Service) planMoves(c *gin.Context, from, to string) (moves []directoryM
 		move.spec.Origin = path.Join(to, below)
 
 		isDisplaced := slices.ContainsFunc(moves, func(earlier directoryMove) bool { return earlier.displaced == p.ID })
-		_, err := s.cfg.Buckets.Links().FileID(ctx, move.spec, s.isGranted(c))
+		_, err := s.cfg.Buckets.Links().FileID(ctx, move.spec, s.cfg.Control.IsGranted(c))
 		if isDisplaced || errors.Is(err, wire.ErrInvalidArgument) {
 			continue
 		}
