@@ -22,6 +22,7 @@ import (
 	"github.com/framedb/framedb/httpapi/thumbnail"
 	"github.com/framedb/framedb/httpapi/web"
 	"github.com/framedb/framedb/httpapi/web/traffic"
+	"github.com/framedb/framedb/internal/cameras/api/cameraapi"
 	"github.com/framedb/framedb/internal/cameras/api/groupapi"
 	"github.com/framedb/framedb/internal/cameras/api/recordingapi"
 	"github.com/framedb/framedb/internal/cameras/rawjpeg"
@@ -124,6 +125,7 @@ type areas struct {
 	directories *directoryapi.Service
 	bodies      *bodyapi.Service
 	jobs        *jobapi.Service
+	cameras     *cameraapi.Service
 	recorded    *recordingapi.Service
 	buckets     *s3.Handler // has a listener of its own
 }
@@ -146,7 +148,7 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 	})
 	ingest := ingestapi.New(ingestapi.Config{
 		Node: cfg.Node, Store: cfg.Store, Ingest: cfg.Ingest, Logger: cfg.Logger, Web: s.web, Control: s.control,
-		Planner: s.planner, Connections: cfg.connections(), Stopping: s.stopping,
+		Connections: cfg.connections(), Stopping: s.stopping,
 	})
 	scaler := thumbnail.NewScaler()
 	encoders := &rawjpeg.Pool{FFmpeg: cfg.FFmpeg}
@@ -183,6 +185,10 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 		}),
 		bodies: bodyapi.New(bodyapi.Config{View: func() *state.View { return cfg.Store.View() }, Buckets: cfg.Buckets}),
 		jobs:   jobs,
+		cameras: cameraapi.New(cameraapi.Config{
+			Node: cfg.Node, Store: cfg.Store, Logger: cfg.Logger, Control: s.control, Planner: s.planner,
+			IngestStatus: ingest.Status, Stopping: s.stopping,
+		}),
 		recorded: recordingapi.New(recordingapi.Config{
 			Node: cfg.Node, FFmpeg: cfg.FFmpeg, Store: cfg.Store, Objects: cfg.Objects, Logger: cfg.Logger, Stopping: s.stopping,
 			Control: s.control, Activity: samples,

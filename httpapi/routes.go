@@ -150,15 +150,7 @@ func (s *Server) v1Routes() []web.Route {
 		web.Reader.Get("/v1/ingestions", s.control.Reads(s.ingest.ListIngestions, wire.TableIngestions)),
 		web.Reader.Get("/v1/ingestions/:source", s.control.Reads(s.ingest.GetIngestion, wire.TableIngestions)),
 		web.Admin.Put("/v1/ingestions/:source", web.Strict(s.ingest.PutIngestion)),
-		web.Admin.Post("/v1/ingestions/:source/compare", web.Strict(s.ingest.CompareCamera, "url")),
 		web.Admin.Delete("/v1/ingestions/:source", s.ingest.DeleteIngestion),
-		web.Admin.Put("/v1/ingestions/:source/record", web.Strict(s.ingest.StartRecording)),
-		web.Admin.Delete("/v1/ingestions/:source/record", s.ingest.StopRecording),
-
-		web.Reader.Get("/v1/cameras", s.ingest.ListCameras),
-		web.Admin.Post("/v1/cameras/:source", web.Strict(s.ingest.AddCamera, "url")),
-		web.Admin.Patch("/v1/cameras/:source", web.Strict(s.ingest.UpdateCamera)),
-		web.Admin.Delete("/v1/cameras/:source", s.ingest.RemoveCamera),
 
 		web.Reader.Get("/v1/ingest", s.ingest.IngestStatus).Narrow(web.SourcesInQuery),
 		web.Writer.Post("/v1/ingest/:source", s.ingest.Ingest).Narrow(web.SourceInPath),
@@ -177,6 +169,14 @@ func (s *Server) v1Routes() []web.Route {
 		web.Writer.Put("/v1/frames/:source/:frame/:size", s.frames.PutFrame).Narrow(web.SourceInPath),
 		web.Writer.Post("/v1/frames/:source/decr", web.Quick(wire.ReadDecrementFrames, s.frames.Decrement, "decrements")).Narrow(web.SourceInPath),
 		web.Writer.Post("/v1/frames/:source/retain", web.Strict(s.frames.Retain, "uses")).Narrow(web.SourceInPath),
+
+		web.Reader.Get("/v1/cameras", s.cameras.ListCameras),
+		web.Admin.Post("/v1/cameras/:source", web.Strict(s.cameras.AddCamera, "url")),
+		web.Admin.Patch("/v1/cameras/:source", web.Strict(s.cameras.UpdateCamera)),
+		web.Admin.Delete("/v1/cameras/:source", s.cameras.RemoveCamera),
+		web.Admin.Post("/v1/ingestions/:source/compare", web.Strict(s.cameras.CompareCamera, "url")),
+		web.Admin.Put("/v1/ingestions/:source/record", web.Strict(s.cameras.StartRecording)),
+		web.Admin.Delete("/v1/ingestions/:source/record", s.cameras.StopRecording),
 
 		web.Reader.Get("/v1/recordings/:source", s.recorded.Video).Narrow(web.SourceInPath),
 		web.Reader.Get("/v1/recordings/:source/ranges", s.recorded.Ranges).Narrow(web.SourceInPath),

@@ -1,18 +1,15 @@
-// Package ingestapi serves the v1 routes that ingest frames, and the ingestion settings of
-// sources. Cameras and recordings are edits of those settings, and have no table of their own.
+// Package ingestapi serves the v1 routes that ingest frames, and the ingestion settings of sources.
 package ingestapi
 
 import (
 	"context"
 	"log/slog"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/control"
 	"github.com/framedb/framedb/httpapi/web"
-	"github.com/framedb/framedb/internal/routing/placement"
 )
 
 // Config configures a Service. Fields that httpapi.Config has too are described there.
@@ -24,7 +21,6 @@ type Config struct {
 
 	Web     *web.Server
 	Control *control.Service
-	Planner *placement.Planner
 	// Connections is the limit of a listener. Streams use at most half of it.
 	Connections int
 	Stopping    context.Context
@@ -37,8 +33,6 @@ type Service struct {
 	refusals      refusals
 	// refusalLogged is when refused frames were last logged.
 	refusalLogged atomic.Pointer[time.Time]
-	// choosing lets one new camera at a time claim memory for raw pixels.
-	choosing sync.Mutex
 }
 
 // New returns a Service; it starts nothing.

@@ -40,7 +40,7 @@ func (s *Service) PutIngestion(c *gin.Context, in *wire.IngestionSpec) (web.Repl
 			return web.Reply{}, wire.InField("directory.node", wire.Errorf(wire.CodeNotFound, "node %q is unknown", d.Node))
 		}
 	}
-	if err := checkTarget(s.cfg.Store.View(), in.Target); err != nil {
+	if err := control.CheckIngestTarget(s.cfg.Store.View(), in.Target); err != nil {
 		return web.Reply{}, err
 	}
 	if err := s.checkVideo(c, in); err != nil {
@@ -66,7 +66,7 @@ func (s *Service) PutIngestion(c *gin.Context, in *wire.IngestionSpec) (web.Repl
 // checkAgainstStored refuses only after this agent has caught up, because the stored settings may allow the request.
 func (s *Service) checkAgainstStored(c *gin.Context, source wire.SourceID, in *wire.IngestionSpec) error {
 	check := func(v *state.View) error {
-		if err := checkGroups(v, source, in); err != nil {
+		if err := control.CheckRecordedGroups(v, source, in); err != nil {
 			return err
 		}
 		if stored, found := v.Ingestion(source); found {
@@ -75,14 +75,6 @@ func (s *Service) checkAgainstStored(c *gin.Context, source wire.SourceID, in *w
 		return in.CheckDeletion(&wire.IngestionSpec{})
 	}
 	return check(s.cfg.Control.ViewWith(c.Request.Context(), func(v *state.View) bool { return check(v) == nil }))
-}
-
-// checkTarget refuses the name of a set of buckets, which only a recording takes. The store would call it unknown.
-func checkTarget(v *state.View, target wire.FrameDBID) error {
-	if err := control.RefuseSet(v, target); err != nil {
-		return wire.InField("target", wire.Errorf(wire.CodeInvalidArgument, "%s", wire.AsError(err).Message))
-	}
-	return nil
 }
 
 // checkFormat refuses the loss of a stored format. A caller who forgets the field when it changes
@@ -114,17 +106,9 @@ func (s *Service) expectedIndex(c *gin.Context) (*uint64, error) {
 	return &index, err
 }
 
-func (s *Service) checkMaySetCamera(c *gin.Context) error {
-	if web.CallerOf(c).IsVouchedFor(c.Request) {
-		return nil
-	}
-	return wire.InField("camera", wire.Errorf(wire.CodeForbidden,
-		"a camera makes agents open connections: set it on an agent's own machine, or use an admin's token from framedb token create"))
-}
-
 // checkVideo checks the camera and the recording.
 func (s *Service) checkVideo(c *gin.Context, in *wire.IngestionSpec) error {
-	if err := s.checkMaySetCamera(c); err != nil && in.Camera != nil {
+	if err := control.CheckMaySetCamera(c); err != nil && in.Camera != nil {
 		return err
 	}
 	if err := in.Validate(); err != nil {
@@ -139,36 +123,6 @@ func (s *Service) checkVideo(c *gin.Context, in *wire.IngestionSpec) error {
 		}
 	}
 	return nil
-}
-
-// CameraSecrets is the body of a comparison.
-type CameraSecrets struct {
-	URL   string `json:"url"`
-	Login string `json:"login"`
-	// Record says that they are those of the recording's own stream.
-	Record bool `json:"record"`
-}
-
-// CompareCamera tells whether the stored camera has these secrets. It confirms guesses, so it
-// answers only callers who may set a camera.
-func (s *Service) CompareCamera(c *gin.Context, in *CameraSecrets) (web.Reply, error) {
-	source, err := web.PathName[wire.SourceID](c, "source")
-	if err != nil {
-		return web.Reply{}, err
-	}
-	address, err := (&wire.IngestCamera{URL: in.URL, Login: in.Login}).Address()
-	if err != nil {
-		return web.Reply{}, err
-	}
-	if !web.CallerOf(c).IsVouchedFor(c.Request) {
-		return web.Reply{}, wire.Errorf(wire.CodeForbidden, "compare a camera's secrets on an agent's own machine, or use an admin's token from framedb token create")
-	}
-
-	stored, _ := s.cfg.Store.View().Camera(source)
-	if in.Record {
-		stored, _ = s.cfg.Store.View().RecordAddress(source)
-	}
-	return web.OK(map[string]bool{"same": address == stored})
 }
 
 func (s *Service) DeleteIngestion(c *gin.Context) (web.Reply, error) {

@@ -33,7 +33,6 @@ var wings = []string{"internal/cameras", "internal/jobs"}
 var uncut = []string{
 	"actors/ingest",
 	"actors/ingest/intake",
-	"httpapi/ingestapi",
 	"internal/routing/placement",
 }
 

@@ -1,4 +1,4 @@
-package ingestapi
+package cameraapi
 
 import (
 	"errors"
@@ -73,10 +73,11 @@ func (s *Service) storeEdited(c *gin.Context, attempt editAttempt, v *state.View
 		return wire.Ingestion{Source: row.Source}, err
 	}
 
-	if err := web.FirstError(row.Validate(), checkTarget(v, row.Target), placement.CheckRoom(v, row.Source, &row.IngestionSpec)); err != nil {
+	err := web.FirstError(row.Validate(), control.CheckIngestTarget(v, row.Target), placement.CheckRoom(v, row.Source, &row.IngestionSpec))
+	if err != nil {
 		return wire.Ingestion{}, err
 	}
-	if err := checkGroups(v, row.Source, &row.IngestionSpec); err != nil {
+	if err := control.CheckRecordedGroups(v, row.Source, &row.IngestionSpec); err != nil {
 		return wire.Ingestion{}, err
 	}
 

@@ -1,4 +1,4 @@
-package ingestapi
+package cameraapi
 
 import (
 	"cmp"
@@ -39,7 +39,7 @@ func (s *Service) askAgent(c *gin.Context, node wire.NodeName, source wire.Sourc
 	switch node {
 	case "": // the camera's cluster has no owner yet
 	case s.cfg.Node:
-		status = s.Status(source)
+		status = s.cfg.IngestStatus(source)
 	default:
 		status, report.err = s.cfg.Control.IngestStatusOf(c.Request, node, source)
 	}

@@ -1,4 +1,4 @@
-package ingestapi
+package cameraapi
 
 import (
 	"context"
@@ -36,7 +36,7 @@ func (s *Service) changeCamera(c *gin.Context, status int, change func(*cameraCh
 	source, badSource := web.PathName[wire.SourceID](c, "source")
 	q, badQuery := web.QueryOf(c)
 	wait, badWait := web.ParseWait(q, wire.DefaultCameraWait)
-	if err := web.FirstError(badSource, badQuery, badWait, s.checkMaySetCamera(c)); err != nil {
+	if err := web.FirstError(badSource, badQuery, badWait, control.CheckMaySetCamera(c)); err != nil {
 		return web.Reply{}, err
 	}
 

@@ -1,4 +1,4 @@
-package ingestapi
+package cameraapi
 
 import (
 	"testing"

@@ -1,8 +1,7 @@
-package ingestapi
+package cameraapi
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/gin-gonic/gin"
 
@@ -56,23 +55,6 @@ func recordIn(v *state.View, spec *wire.IngestionSpec, instance wire.FrameDBID) 
 	spec.Record = cmp.Or(spec.Record, &wire.IngestRecord{})
 	spec.Record.Instance = instance
 	return nil
-}
-
-// checkGroups refuses a new recording of frames that its group would never get. A source that is not
-// mapped yet may still get groups, and a camera may send video.
-func checkGroups(v *state.View, source wire.SourceID, spec *wire.IngestionSpec) error {
-	stored, found := v.Ingestion(source)
-	wasRecorded := found && stored.Record != nil
-	if spec.Record == nil || spec.Camera != nil || wasRecorded {
-		return nil
-	}
-
-	mappings := v.MappingsOf(source)
-	if len(mappings) == 0 || slices.ContainsFunc(mappings, func(m *wire.Mapping) bool { return wire.HasGroups(m.Metadata) }) {
-		return nil
-	}
-	return wire.Errorf(wire.CodeConflict, "source %q has no consumer groups, which a recording needs: framedb source metadata %[1]s --node-tag %s --groups",
-		source, mappings[0].NodeTag)
 }
 
 // checkCodec refuses the recording of MJPEG that only ffmpeg sees. Over HTTP, JPEGs are recorded as frames.
