@@ -3,9 +3,11 @@ package agent
 import (
 	"context"
 
+	"github.com/framedb/framedb/actors/ingest/intake"
 	"github.com/framedb/framedb/actors/memory"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/cameras/capture"
 	"github.com/framedb/framedb/internal/cameras/groups"
 	"github.com/framedb/framedb/internal/lib/crashlog"
 	"github.com/framedb/framedb/raftstore/state"
@@ -36,4 +38,14 @@ func groupKeeper(a *agent) memory.NewService {
 			},
 		}
 	}
+}
+
+// cameraInputs is the kind of input that runs cameras.
+func cameraInputs(a *agent) (intake.Kind, error) {
+	cameras, err := capture.New(capture.Config{
+		Node: a.node, View: a.store.View, Logger: a.log, Registerer: a.metrics,
+		FFmpeg: a.cfg.FFmpeg, HWAccel: a.cfg.FFmpegHWAccel, DirectRead: a.cfg.FFmpegDirectRead,
+		Recorder: a.recorder, Consumers: &a.demand, Staleness: a.store.Isolation, Holds: a.host.Holds,
+	})
+	return cameras.InputOf, err
 }

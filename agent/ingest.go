@@ -46,15 +46,18 @@ func openIngest(_ context.Context, a *agent) error {
 	a.ingest.memoryLimit = a.cfg.IngestMemoryBytes
 	a.ingest.queues = new(findings.Board)
 	a.host.Holds = &placement.Holds{Node: a.node, View: a.store.View, CatchUp: a.store.CatchUp}
+	cameras, err := cameraInputs(a)
+	if err != nil {
+		return err
+	}
+
 	a.ingest.intake = intake.New(intake.Config{
 		Node: a.node, Password: a.password, View: a.store.View, Sentinels: a.sentinels, Objects: a.objects.Store, Memory: a.frames, Logger: a.log,
-		FFmpeg: a.cfg.FFmpeg, HWAccel: a.cfg.FFmpegHWAccel, DirectRead: a.cfg.FFmpegDirectRead, Staleness: a.store.Isolation, Recorder: a.recorder, Consumers: &a.demand,
-		Holds: a.host.Holds, Swapper: a.objects.Swapper,
+		Swapper: a.objects.Swapper, Kinds: []intake.Kind{cameras},
 		Groups: func(to *frames.Cluster, source wire.SourceID) *frames.LaneGroups {
 			return groups.ForLane(a.store.View(), to, source)
 		},
 	})
-	var err error
 	a.ingest.Service, err = ingest.New(ingest.Config{
 		Router: a.ingest.intake, Agent: a.node, SpoolDir: a.dir.Join(datadir.SpoolDir), Keeps: a.keepsDir,
 		MemoryBytes: a.cfg.IngestMemoryBytes, SpoolBytes: a.cfg.IngestSpoolBytes, SpoolAge: a.cfg.IngestSpoolAge,

@@ -15,7 +15,6 @@ import (
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/cameras/demand"
 	"github.com/framedb/framedb/internal/lib/images"
 )
 
@@ -25,16 +24,13 @@ type Queues interface {
 	Redis(ctx context.Context) (*redis.Client, error)
 }
 
-// Fetcher fetches the frames of one source from one input. Each input has one Fetcher at a
-// time in the whole deployment.
+// Fetcher fetches the frames of one source from a queue or a directory. Each input has one
+// Fetcher at a time in the whole deployment.
 type Fetcher struct {
-	Service  *Service
-	Source   wire.SourceID
-	Input    Input
-	Queues   Queues   // of Input.Cluster; nil for a directory
-	Recorder Recorder // for a camera; may be nil
-	// Consumers are those of this agent. Without them, a camera stores each frame.
-	Consumers *demand.Consumers
+	Service *Service
+	Source  wire.SourceID
+	Input   Input
+	Queues  Queues // of Input.Cluster; nil for a directory
 	// Store has the objects of Input.Target. LinkFolders returns that bucket's links, and may be nil.
 	Store       *objects.Store
 	LinkFolders func() []string
@@ -52,11 +48,10 @@ type Fetcher struct {
 
 // FetchStatus reports the failures of a Fetcher.
 type FetchStatus struct {
-	Refused int64             // elements or files that were dead-lettered
-	Refusal error             // the reason for the latest refusal
-	Trouble error             // why the input cannot be read now
-	Skipped []watch.Skipped   // files that are ignored or not complete yet
-	Camera  wire.CameraStatus // without URL and Node
+	Refused int64           // elements or files that were dead-lettered
+	Refusal error           // the reason for the latest refusal
+	Trouble error           // why the input cannot be read now
+	Skipped []watch.Skipped // files that are ignored or not complete yet
 }
 
 // Status returns the current status.
@@ -87,11 +82,6 @@ func (f *Fetcher) setTrouble(cause error) {
 // the subdirectory "bad".
 func (f *Fetcher) Run(ctx context.Context) {
 	log := f.Service.log.With("source", f.Source, "input", f.Input.Kind)
-	if f.Input.Kind == InputCamera {
-		f.runCamera(ctx, log)
-		return
-	}
-
 	source := f.open(log)
 	parts := []func(context.Context){func(ctx context.Context) { f.fetchFrom(ctx, source, log) }}
 	if f.Input.Kind == InputList || f.Input.Kind == InputStream {

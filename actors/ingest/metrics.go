@@ -35,8 +35,6 @@ type metrics struct {
 	expired       prometheus.Counter
 	dropped       prometheus.Counter
 	messages      *prometheus.CounterVec
-
-	cameraDropped, cameraRestarts, cameraDecodeErrors prometheus.Counter
 }
 
 func newMetrics(reg prometheus.Registerer, s *Service) (*metrics, error) {
@@ -87,10 +85,6 @@ func newMetrics(reg prometheus.Registerer, s *Service) (*metrics, error) {
 		expired:       counter("expired_frames_total", "Frames that expired in the spool."),
 		dropped:       counter("dropped_frames_total", "Acknowledged frames that were dropped. Should be zero."),
 		messages:      counters("backpressure_messages_total", "Back-pressure messages, by direction (sent or heard).", "way"),
-
-		cameraDropped:      counter("camera_dropped_frames_total", "Decoded frames of cameras that were not stored."),
-		cameraRestarts:     counter("camera_restarts_total", "Connections to cameras that failed or ended."),
-		cameraDecodeErrors: counter("camera_decode_errors_total", "Frames of cameras that arrived damaged."),
 	}
 	all = append(all, depths{s})
 	var done []prometheus.Collector

@@ -47,8 +47,8 @@ func (s *Service) numbersOf(source wire.SourceID) *numbers {
 	return n
 }
 
-// skipNumbers uses up the numbers of frames that count as written, but are not stored.
-func (s *Service) skipNumbers(source wire.SourceID, count int) {
+// SkipNumbers uses up the numbers of frames that count as written, but are not stored.
+func (s *Service) SkipNumbers(source wire.SourceID, count int) {
 	n := s.numbersOf(source)
 	n.mu.Lock()
 	defer n.mu.Unlock()

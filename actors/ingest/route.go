@@ -19,6 +19,9 @@ type Router interface {
 	Route(source wire.SourceID) (Route, error)
 }
 
+// Route returns the route on which Ingest would now send the frames of a source; see Router.
+func (s *Service) Route(source wire.SourceID) (Route, error) { return s.cfg.Router.Route(source) }
+
 // Route holds the settings and targets of a source.
 type Route struct {
 	Settings Settings

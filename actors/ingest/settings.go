@@ -54,12 +54,11 @@ func (s *Settings) ttl() time.Duration {
 // InputKind names a way to fetch frames.
 type InputKind string
 
-// The kinds of inputs.
+// The kinds of inputs that a Fetcher reads.
 const (
 	InputList      InputKind = "list"      // a Redis list, to which producers LPUSH
 	InputStream    InputKind = "stream"    // a Redis stream, read as one consumer of a group
 	InputDirectory InputKind = "directory" // files that appear in a directory of the agent's node
-	InputCamera    InputKind = "camera"    // a network camera
 )
 
 // AfterFile selects what happens to an ingested file.
@@ -92,6 +91,4 @@ type Input struct {
 	Done string `json:"done,omitempty"`
 	// Target, if not empty, is the persistent instance that gets each file of the directory unchanged.
 	Target wire.FrameDBID `json:"target,omitempty"`
-	// Camera has secrets.
-	Camera CameraInput `json:"-"`
 }

@@ -5,16 +5,13 @@ package intake
 import (
 	"log/slog"
 	"sync"
-	"time"
 
 	"github.com/framedb/framedb/actors/ingest"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/cameras/demand"
 	"github.com/framedb/framedb/internal/memory/framecache"
 	"github.com/framedb/framedb/internal/memory/sentinel"
 	"github.com/framedb/framedb/internal/persistent/bodies"
-	"github.com/framedb/framedb/internal/routing/placement"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -34,16 +31,8 @@ type Config struct {
 	Groups  Groups // nil for none
 	Logger  *slog.Logger
 
-	FFmpeg     string            // empty for the one in PATH
-	HWAccel    string            // as in video.Options
-	DirectRead bool              // as in video.Options
-	Recorder   ingest.Recorder   // nil for none
-	Consumers  *demand.Consumers // as in ingest.Fetcher
-	// Staleness returns the time since this node last knew that nobody takes its work over; see
-	// raftstore.Store.Isolation. Only cameras need it.
-	Staleness func() time.Duration
-	// Holds stops the cameras that the leader is moving. Only FrameDB's agent sets it.
-	Holds *placement.Holds
+	// Kinds are the kinds of inputs besides queues and directories; nil for none.
+	Kinds []Kind
 }
 
 // Intake is an ingest.Router over the store. Safe for concurrent use.
@@ -52,14 +41,14 @@ type Intake struct {
 	destinations *destinations
 
 	mu       sync.Mutex
-	fetchers map[*ingest.Fetcher]bool // guarded by mu: the running fetchers
+	fetchers map[Fetcher]bool // guarded by mu: the running fetchers
 }
 
 var _ ingest.Router = (*Intake)(nil)
 
 // New returns an Intake. It opens no connections.
 func New(cfg Config) *Intake {
-	return &Intake{cfg: cfg, destinations: newDestinations(cfg), fetchers: map[*ingest.Fetcher]bool{}}
+	return &Intake{cfg: cfg, destinations: newDestinations(cfg), fetchers: map[Fetcher]bool{}}
 }
 
 // Close closes all connections. Stop the ingest.Service first.

@@ -96,12 +96,12 @@ func TestInputsBelongToLocalNode(t *testing.T) {
 		Directory: &wire.IngestDirectory{Node: "n1", Path: "/in", Pattern: "*.jpg", Done: "/out"},
 	}})
 	fx.do(state.PutIngestion{Source: "other", Spec: wire.IngestionSpec{Directory: &wire.IngestDirectory{Node: "n2", Path: "/in"}}})
-	dir := input{"cam", ingest.Input{Kind: ingest.InputDirectory, Path: "/in", Glob: "*.jpg", After: ingest.AfterMove, Done: "/out"}}
+	dir := input{"cam", builtinInput{fx.Intake, ingest.Input{Kind: ingest.InputDirectory, Path: "/in", Glob: "*.jpg", After: ingest.AfterMove, Done: "/out"}}}
 	if got := fx.inputs(fx.state.View()); len(got) != 1 || !got[dir] {
 		t.Errorf("nobody owns the cluster, and the inputs are %+v", got)
 	}
 	fx.do(state.AssignOwner{Item: state.Item{Cluster: "c1"}, Owner: "n1"})
-	queue := input{"cam", ingest.Input{Kind: ingest.InputStream, Cluster: "c1", Key: "q", Group: "g"}}
+	queue := input{"cam", builtinInput{fx.Intake, ingest.Input{Kind: ingest.InputStream, Cluster: "c1", Key: "q", Group: "g"}}}
 	if got := fx.inputs(fx.state.View()); len(got) != 2 || !got[dir] || !got[queue] {
 		t.Errorf("inputs %+v", got)
 	}
@@ -114,7 +114,7 @@ func TestInputsReportProblems(t *testing.T) {
 		{Source: "nobody", Input: ingest.Input{Kind: ingest.InputDirectory, Path: "/in"}},
 		{Source: "cam", Input: ingest.Input{Kind: ingest.InputList, Cluster: "c1", Key: "q"}},
 	} {
-		fx.fetchers[f] = true
+		fx.fetchers[&builtinFetcher{fx.Intake, f}] = true
 	}
 	got := fx.Inputs()
 	if len(got) != 2 || got[0].Source != "cam" || got[0].Queue.Key != "q" || got[0].Trouble != "" {

@@ -46,7 +46,7 @@ func TestLibrariesStayInTheirFolders(t *testing.T) {
 			}
 		}
 
-		isSupervised := isBelowAny(d.from, []string{"actors", "internal/cameras/groups", "internal/cameras/recorder", "internal/memory/framecache"})
+		isSupervised := isBelowAny(d.from, []string{"actors", "internal/cameras/capture", "internal/cameras/groups", "internal/cameras/recorder", "internal/memory/framecache"})
 		if d.to == "golang.org/x/sync/errgroup" && isSupervised && d.from != "actors/task" {
 			t.Errorf("%s imports errgroup, in whose goroutines a panic ends the agent: use task.Group", d.file)
 		}

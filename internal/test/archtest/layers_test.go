@@ -29,13 +29,6 @@ var levels = [][]string{
 // wings stand on the store, which builds without them.
 var wings = []string{"internal/cameras", "internal/jobs"}
 
-// uncut lists the packages of the store that still import a wing. Add none.
-var uncut = []string{
-	"actors/ingest",
-	"actors/ingest/intake",
-	"internal/routing/placement",
-}
-
 // shared lists what any level may import: types, tables and frameworks that decide nothing.
 var shared = []string{"actors/task", "agent/cli/command", "client", "raftstore/raftterm", "raftstore/state"}
 
@@ -93,7 +86,7 @@ func partOf(folder string) (part string, level int) {
 func TestStoreImportsNoWing(t *testing.T) {
 	for _, d := range dependencies(t) {
 		mayNameWings := isBelowAny(d.from, wings) || isBelowAny(d.from, []string{"agent", "internal/test"}) || d.from == "httpapi"
-		if d.isOfTest() || mayNameWings || slices.Contains(uncut, d.from) {
+		if d.isOfTest() || mayNameWings {
 			continue
 		}
 

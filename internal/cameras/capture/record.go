@@ -1,4 +1,4 @@
-package ingest
+package capture
 
 import (
 	"context"
@@ -14,8 +14,8 @@ const recordRetry = 2 * time.Second
 
 // run runs a camera until ctx ends. Only a new connection can be recorded, so it connects
 // again once the recorder accepts a camera that it has refused.
-func (c *cameraFetcher) run(ctx context.Context, camera *video.Camera) {
-	if c.Input.Camera.Record.Instance == "" {
+func (c *cameraRun) run(ctx context.Context, camera *video.Camera) {
+	if c.settings.Record.Instance == "" {
 		camera.Run(ctx)
 	}
 	for ctx.Err() == nil {
@@ -29,12 +29,12 @@ func (c *cameraFetcher) run(ctx context.Context, camera *video.Camera) {
 }
 
 // awaitRecorder returns when an unrecorded connection could be recorded, or ctx ends.
-func (c *cameraFetcher) awaitRecorder(ctx context.Context) {
+func (c *cameraRun) awaitRecorder(ctx context.Context) {
 	for retry.Sleep(ctx, retry.NextTick(recordRetry)) {
 		if !c.unrecorded.Load() {
 			continue
 		}
-		if trial, err := c.Recorder.Begin(c.Source, c.Input.Camera.Record); err == nil {
+		if trial, err := c.cfg.Recorder.Begin(c.source, c.settings.Record); err == nil {
 			trial.End()
 			if c.unrecorded.Swap(false) {
 				return

@@ -1,9 +1,10 @@
-package ingest
+package capture
 
 import (
 	"testing"
 	"time"
 
+	"github.com/framedb/framedb/actors/ingest"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/cameras/video"
 )
@@ -24,7 +25,7 @@ func TestRecordURLSharesLoginOnlyOnCamerasHost(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		in := CameraInput{Address: wire.CameraAddress{Scheme: "rtsp", Host: "a:554", Path: "/sub", Login: "u:camera"}, RecordAddress: address}
+		in := settings{Address: wire.CameraAddress{Scheme: "rtsp", Host: "a:554", Path: "/sub", Login: "u:camera"}, RecordAddress: address}
 		if got := in.recordAddress().Login; got != want {
 			t.Errorf("%s: got the login %q, want %q", url, got, want)
 		}
@@ -33,7 +34,7 @@ func TestRecordURLSharesLoginOnlyOnCamerasHost(t *testing.T) {
 
 func TestRecordURLLetsDecoderTimeFramesLikeItsRecording(t *testing.T) {
 	decoder := new(video.Camera)
-	(&cameraFetcher{Fetcher: new(Fetcher)}).splitOffRecording(decoder)
+	newRun(t, ingest.Route{}).splitOffRecording(decoder)
 	if !decoder.RecordedApart {
 		t.Error("got a decoder that knows of no recording, want RecordedApart")
 	}
@@ -41,9 +42,9 @@ func TestRecordURLLetsDecoderTimeFramesLikeItsRecording(t *testing.T) {
 
 func TestRecordURLIsPairedOnlyOnCamerasHost(t *testing.T) {
 	for host, want := range map[string]bool{"a": true, "b": false} {
-		c := &cameraFetcher{Fetcher: new(Fetcher)}
-		c.Input.Camera.Address = wire.CameraAddress{Scheme: "rtsp", Host: "a:554", Path: "/sub"}
-		c.Input.Camera.RecordAddress = wire.CameraAddress{Scheme: "rtsp", Host: host, Path: "/main"}
+		c := newRun(t, ingest.Route{})
+		c.settings.Address = wire.CameraAddress{Scheme: "rtsp", Host: "a:554", Path: "/sub"}
+		c.settings.RecordAddress = wire.CameraAddress{Scheme: "rtsp", Host: host, Path: "/main"}
 
 		if got := c.splitOffRecording(new(video.Camera)).Await != nil; got != want {
 			t.Errorf("host %s: got a pair: %t, want %t", host, got, want)
@@ -65,8 +66,9 @@ func (r *clockRecorder) Clock(_ int64, at time.Time) { r.at = at }
 
 func TestRecordOffsetMakesRecordingEarlier(t *testing.T) {
 	recorder := new(clockRecorder)
-	c := &cameraFetcher{Fetcher: &Fetcher{Recorder: recorder}}
-	c.Input.Camera.Record = wire.IngestRecord{Instance: "archive", Offset: 200}
+	c := newRun(t, ingest.Route{})
+	c.cfg.Recorder = recorder
+	c.settings.Record = wire.IngestRecord{Instance: "archive", Offset: 200}
 
 	now := time.Now()
 	c.recordWithOffset().Clock(0, now)

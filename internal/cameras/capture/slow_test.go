@@ -1,14 +1,12 @@
-package ingest
+package capture
 
 import (
 	"fmt"
-	"log/slog"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
+	"github.com/framedb/framedb/actors/ingest"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/cameras/video"
 )
@@ -37,17 +35,11 @@ func TestCameraThatIsSlowAlsoReportsDamage(t *testing.T) {
 }
 
 // statusAfter returns the status of a camera that has delivered one frame.
-func statusAfter(t *testing.T, frame video.Frame) FetchStatus {
+func statusAfter(t *testing.T, frame video.Frame) fetchStatus {
 	t.Helper()
-	metrics, err := newMetrics(prometheus.NewRegistry(), new(Service))
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	fetcher := &Fetcher{Service: &Service{metrics: metrics}}
-	camera := &cameraFetcher{Fetcher: fetcher, log: slog.New(slog.DiscardHandler), backlog: make(chan cameraFrame, 1)}
+	camera := newRun(t, ingest.Route{})
 	frame.Time = time.Now()
 	camera.deliver(frame, "64x36")
 	camera.finished(0, nil) // as a stored frame does
-	return fetcher.Status()
+	return camera.current()
 }

@@ -1,9 +1,10 @@
-package ingest
+package capture
 
 import (
 	"context"
 	"time"
 
+	"github.com/framedb/framedb/actors/ingest"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/memory/groupstore"
 )
@@ -21,8 +22,8 @@ type skipper interface {
 	Skip(ctx context.Context, source wire.SourceID, n int, busy []string) (sessions []string, allowed bool, err error)
 }
 
-// skipper returns the route's destination if it is the only one, and only groups read its frames.
-func (r *Route) skipper() (skipper, bool) {
+// skipperOf returns the route's destination if it is the only one, and only groups read its frames.
+func skipperOf(r *ingest.Route) (skipper, bool) {
 	if len(r.Targets) != 1 {
 		return nil, false
 	}
@@ -34,41 +35,41 @@ func (r *Route) skipper() (skipper, bool) {
 }
 
 // countSkipped books frames that the gate has skipped.
-func (c *cameraFetcher) countSkipped(ctx context.Context, n int) {
+func (c *cameraRun) countSkipped(ctx context.Context, n int) {
 	// If the cluster is slow, further frames must not be skipped on old knowledge.
 	outdated := time.AfterFunc(demandInterval, func() { c.gate.Allow(false, nil) })
 	defer outdated.Stop()
 
 	err := c.skip(ctx, n, skipTimeout)
 	if err == nil {
-		c.update(func(s *FetchStatus) { s.Camera.Skipped += int64(n) })
+		c.update(func(s *fetchStatus) { s.Camera.Skipped += int64(n) })
 	} else if ctx.Err() == nil {
 		c.storeFailed(n, err)
 	}
 }
 
 // checkDemand asks whether frames may be skipped, if that is due.
-func (c *cameraFetcher) checkDemand(ctx context.Context) {
+func (c *cameraRun) checkDemand(ctx context.Context) {
 	if c.gate.Consumers != nil && time.Since(c.demandAt) >= demandInterval {
 		_ = c.skip(ctx, 0, demandInterval) // after a failure, each frame is stored
 	}
 }
 
 // skip counts n frames in the source's cluster, and tells the gate the answer.
-func (c *cameraFetcher) skip(ctx context.Context, n int, timeout time.Duration) error {
+func (c *cameraRun) skip(ctx context.Context, n int, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
 	allowed := false
-	route, err := c.Service.cfg.Router.Route(c.Source)
-	to, canSkip := route.skipper()
+	route, err := c.service.Route(c.source)
+	to, canSkip := skipperOf(&route)
 	if !canSkip { // the route has changed since the gate was told
 		c.addGap(groupstore.Gap{Dropped: int64(n)})
 	} else if route.Settings.OnDemand || n > 0 {
-		c.sessions, allowed, err = to.Skip(ctx, c.Source, n, c.sessions)
+		c.sessions, allowed, err = to.Skip(ctx, c.source, n, c.sessions)
 	}
 	if canSkip && err == nil {
-		c.Service.skipNumbers(c.Source, n)
+		c.service.SkipNumbers(c.source, n)
 	}
 
 	c.gate.Allow(allowed && route.Settings.OnDemand, c.sessions)

@@ -1,12 +1,12 @@
-package ingest
+package capture
 
 import (
 	"context"
-	"log/slog"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/framedb/framedb/actors/ingest"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/cameras/video"
 	"github.com/framedb/framedb/internal/memory/groupstore"
@@ -14,7 +14,7 @@ import (
 
 // gapJournal is a destination that notes each gap, and fails the first reports.
 type gapJournal struct {
-	Destination
+	ingest.Destination
 	failures int
 	gaps     []groupstore.Gap
 }
@@ -39,13 +39,8 @@ func TestCameraReportsItsGapsToTheGroups(t *testing.T) {
 		{restart, two, restart, restart},
 		{restart, {Dropped: 2, Restarted: true}, restart, restart},
 	} {
-		fx := newFixture(t, nil)
-		journal := &gapJournal{Destination: fx.memory, failures: failures}
-		fx.routes.set(source, Settings{}, Target{Groups: true, Destination: journal})
-		c := &cameraFetcher{
-			Fetcher: &Fetcher{Service: fx.service, Source: source},
-			log:     slog.New(slog.DiscardHandler), backlog: make(chan cameraFrame, cameraBacklog),
-		}
+		journal := &gapJournal{failures: failures}
+		c := newRun(t, ingest.Route{Targets: []ingest.Target{{Groups: true, Destination: journal}}})
 
 		good, damaged := video.Frame{Time: time.Now(), Skipped: true}, video.Frame{Time: time.Now(), Damaged: true}
 		for _, f := range []video.Frame{good, good, damaged, damaged, good, good} {

@@ -1,4 +1,4 @@
-package ingest
+package capture
 
 import (
 	"fmt"
@@ -12,12 +12,12 @@ import (
 const slowReport = time.Minute
 
 // noteSlowness counts the frames before f that were not decoded, and notes if decoding is too slow.
-func (c *cameraFetcher) noteSlowness(f *video.Frame) {
+func (c *cameraRun) noteSlowness(f *video.Frame) {
 	if !f.Late && f.Missed == 0 && f.Effort == video.DecodeAsAsked {
 		return
 	}
 
-	c.update(func(s *FetchStatus) {
+	c.update(func(s *fetchStatus) {
 		s.Camera.Frames += int64(f.Missed)
 		c.slowAt, c.effort = time.Now(), f.Effort
 	})
@@ -25,7 +25,7 @@ func (c *cameraFetcher) noteSlowness(f *video.Frame) {
 }
 
 // slownessLocked returns the trouble of a camera whose decoding has just been too slow, or nil.
-func (c *cameraFetcher) slownessLocked() error {
+func (c *cameraRun) slownessLocked() error {
 	if c.slowAt.IsZero() || time.Since(c.slowAt) >= slowReport {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package ingest
+package capture
 
 import (
 	"context"
@@ -10,8 +10,8 @@ import (
 )
 
 // connect runs a camera until ctx ends, and beside it the stream of its recording, if that has a URL.
-func (c *cameraFetcher) connect(ctx context.Context, camera *video.Camera) {
-	if c.Input.Camera.Record.URL == "" {
+func (c *cameraRun) connect(ctx context.Context, camera *video.Camera) {
+	if c.settings.Record.URL == "" {
 		c.run(ctx, camera)
 		return
 	}
@@ -23,10 +23,10 @@ func (c *cameraFetcher) connect(ctx context.Context, camera *video.Camera) {
 }
 
 // splitOffRecording returns the copier of the record URL, which records in place of camera.
-func (c *cameraFetcher) splitOffRecording(camera *video.Camera) *video.Camera {
-	in := c.Input.Camera
+func (c *cameraRun) splitOffRecording(camera *video.Camera) *video.Camera {
+	in := c.settings
 	copier := &video.Camera{
-		Address: in.recordAddress(), Trust: in.Trust, RecordOnly: true, Options: video.Options{FFmpeg: in.FFmpeg},
+		Address: in.recordAddress(), Trust: in.Trust, RecordOnly: true, Options: video.Options{FFmpeg: c.cfg.FFmpeg},
 		Record: c.recordWithOffset, Failed: c.recordingFailed,
 		Deliver: func(video.Frame, string) { c.setRecordState(wire.CameraStreaming) },
 	}
@@ -38,7 +38,7 @@ func (c *cameraFetcher) splitOffRecording(camera *video.Camera) *video.Camera {
 }
 
 // recordAddress returns RecordAddress with the camera's login, which never goes to another host.
-func (in *CameraInput) recordAddress() wire.CameraAddress {
+func (in *settings) recordAddress() wire.CameraAddress {
 	address := in.RecordAddress
 	if address.Login == "" && video.SameServer(address, in.Address) {
 		address.Login = in.Address.Login
@@ -46,31 +46,31 @@ func (in *CameraInput) recordAddress() wire.CameraAddress {
 	return address
 }
 
-func (c *cameraFetcher) setRecordState(state wire.CameraState) {
-	c.update(func(s *FetchStatus) { s.Camera.RecordState, s.Camera.RecordTrouble = state, "" })
+func (c *cameraRun) setRecordState(state wire.CameraState) {
+	c.update(func(s *fetchStatus) { s.Camera.RecordState, s.Camera.RecordTrouble = state, "" })
 }
 
-func (c *cameraFetcher) recordingFailed(reason *video.Failure) {
-	in := &c.Input.Camera
+func (c *cameraRun) recordingFailed(reason *video.Failure) {
+	in := &c.settings
 	if reason.Cause == wire.CauseLogin && in.recordAddress().Login == "" {
 		reason.Detail = "it gets the camera's login only on the same protocol, host and port: put user:password into the URL"
 	}
-	if c.Status().Camera.RecordState != wire.CameraDown {
+	if c.current().Camera.RecordState != wire.CameraDown {
 		c.log.Warn("the stream of the camera's recording is down; reconnecting", "record_url", in.Record.URL, "err", reason)
 	}
 
-	c.update(func(s *FetchStatus) {
+	c.update(func(s *fetchStatus) {
 		s.Camera.RecordState, s.Camera.RecordTrouble = wire.CameraDown, reason.Error()
 		s.Camera.RecordRestarts++
 	})
 }
 
-func (c *cameraFetcher) recordWithOffset() video.Recording {
+func (c *cameraRun) recordWithOffset() video.Recording {
 	recording := c.record()
 	if recording == nil {
 		return nil
 	}
-	return offsetRecording{recording, time.Duration(c.Input.Camera.Record.Offset) * time.Millisecond}
+	return offsetRecording{recording, time.Duration(c.settings.Record.Offset) * time.Millisecond}
 }
 
 // offsetRecording is the recording of a stream whose pictures leave the camera late.

@@ -1,9 +1,10 @@
-package ingest
+package capture
 
 import (
 	"context"
 	"time"
 
+	"github.com/framedb/framedb/actors/ingest"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/cameras/video"
 	"github.com/framedb/framedb/internal/memory/groupstore"
@@ -25,30 +26,30 @@ type cameraFrame struct {
 }
 
 // drop counts frames that do not enter the backlog.
-func (c *cameraFetcher) drop(n int, cause error) {
+func (c *cameraRun) drop(n int, cause error) {
 	c.missed.Dropped += int64(n)
 	c.finished(n, cause)
 }
 
 // storeFailed counts frames that were taken from the backlog in vain. A write may have succeeded
 // all the same, so the groups get no number. With several targets, it is unknown which has failed.
-func (c *cameraFetcher) storeFailed(n int, cause error) {
-	if route, err := c.Service.cfg.Router.Route(c.Source); err == nil && len(route.Targets) == 1 {
+func (c *cameraRun) storeFailed(n int, cause error) {
+	if route, err := c.service.Route(c.source); err == nil && len(route.Targets) == 1 {
 		c.addGap(groupstore.Gap{Restarted: true})
 	}
 	c.finished(n, cause)
 }
 
 // addGap notes a gap for each target that has groups.
-func (c *cameraFetcher) addGap(gap groupstore.Gap) {
+func (c *cameraRun) addGap(gap groupstore.Gap) {
 	if gap == (groupstore.Gap{}) {
 		return
 	}
 	if c.gaps == nil {
-		c.gaps = map[TargetName]groupstore.Gap{}
+		c.gaps = map[ingest.TargetName]groupstore.Gap{}
 	}
 
-	route, _ := c.Service.cfg.Router.Route(c.Source) // without a route, there is no group
+	route, _ := c.service.Route(c.source) // without a route, there is no group
 	for _, t := range route.Targets {
 		if t.Groups {
 			earlier := c.gaps[t.Name]
@@ -58,7 +59,7 @@ func (c *cameraFetcher) addGap(gap groupstore.Gap) {
 }
 
 // reportGaps hands the noted gaps to the targets. One that fails is tried again before the next frames.
-func (c *cameraFetcher) reportGaps(ctx context.Context) {
+func (c *cameraRun) reportGaps(ctx context.Context) {
 	if len(c.gaps) == 0 {
 		return
 	}
@@ -66,9 +67,9 @@ func (c *cameraFetcher) reportGaps(ctx context.Context) {
 	defer cancel()
 
 	gaps := c.gaps
-	c.gaps = map[TargetName]groupstore.Gap{}
+	c.gaps = map[ingest.TargetName]groupstore.Gap{}
 
-	route, _ := c.Service.cfg.Router.Route(c.Source) // without a route, there is no group
+	route, _ := c.service.Route(c.source) // without a route, there is no group
 	for _, t := range route.Targets {
 		gap, isNoted := gaps[t.Name]
 		to, canReport := t.Destination.(gapReporter)
@@ -77,7 +78,7 @@ func (c *cameraFetcher) reportGaps(ctx context.Context) {
 		}
 
 		gap.MayHaveMoved = t.MayHaveMoved
-		if err := to.ReportGap(ctx, c.Source, gap); err != nil {
+		if err := to.ReportGap(ctx, c.source, gap); err != nil {
 			c.gaps[t.Name] = groupstore.Gap{Restarted: true} // the count may have arrived
 		}
 	}
