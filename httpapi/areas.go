@@ -6,7 +6,6 @@ import (
 	"net/http"
 
 	"github.com/framedb/framedb/client/frames"
-	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/activity"
 	"github.com/framedb/framedb/httpapi/bodyapi"
@@ -22,13 +21,6 @@ import (
 	"github.com/framedb/framedb/httpapi/thumbnail"
 	"github.com/framedb/framedb/httpapi/web"
 	"github.com/framedb/framedb/httpapi/web/traffic"
-	"github.com/framedb/framedb/internal/cameras/api/cameraapi"
-	"github.com/framedb/framedb/internal/cameras/api/groupapi"
-	"github.com/framedb/framedb/internal/cameras/api/recordingapi"
-	"github.com/framedb/framedb/internal/cameras/rawjpeg"
-	"github.com/framedb/framedb/internal/cameras/video"
-	jobapi "github.com/framedb/framedb/internal/jobs/api"
-	"github.com/framedb/framedb/internal/jobs/api/directoryapi"
 	"github.com/framedb/framedb/internal/lib/catchup"
 	"github.com/framedb/framedb/internal/lib/peerauth"
 	"github.com/framedb/framedb/internal/lib/personal"
@@ -44,6 +36,8 @@ type sharedDeps struct {
 	control    *control.Service
 	planner    *placement.Planner
 	clusters   *clusterpool.Pool
+	samples    *activity.Cache
+	guard      *objectguard.Guard
 	traffic    *traffic.Meter
 	peerClient *http.Client // sends requests to other agents
 
@@ -69,6 +63,10 @@ func newSharedDeps(cfg *Config) (s sharedDeps, err error) {
 	}
 	s.stopping, s.stop = context.WithCancel(context.Background())
 	s.traffic = traffic.NewMeter(func() *state.View { return cfg.Store.View() })
+	s.samples = activity.NewCache(s.clusters, s.listings, cmp.Or(cfg.ActivityTimeout, activity.Timeout))
+	s.guard = objectguard.New(objectguard.Config{
+		View: func() *state.View { return cfg.Store.View() }, Memory: s.samples.Memory, Usage: cfg.usage,
+	})
 	s.planner = placement.NewPlanner(cfg.Driver, cfg.Members, s.clusters)
 	if raft, reachesAgents := cfg.Raft.(placement.Raft); reachesAgents {
 		s.planner.AskLeader(raft)
@@ -106,6 +104,11 @@ func (cfg *Config) authority() *redisdial.Authority {
 	return cfg.Sentinels.Dialer().Authority
 }
 
+// usage returns the bytes of a persistent instance.
+func (cfg *Config) usage(ctx context.Context, id wire.FrameDBID) (int64, error) {
+	return cfg.Objects.Usage(ctx, id)
+}
+
 // dropMetrics drops the metrics of a removed cluster.
 func (cfg *Config) dropMetrics(name wire.ClusterName) {
 	if cfg.Counters != nil {
@@ -115,45 +118,36 @@ func (cfg *Config) dropMetrics(name wire.ClusterName) {
 
 // areas holds the handlers. Each area gets only what it uses, and none knows another.
 type areas struct {
-	routing     *routingapi.Service
-	config      *configapi.Service
-	status      *status.Service
-	frames      *frameapi.Service
-	groups      *groupapi.Service
-	ingest      *ingestapi.Service
-	objects     *objectapi.Service
-	directories *directoryapi.Service
-	bodies      *bodyapi.Service
-	jobs        *jobapi.Service
-	cameras     *cameraapi.Service
-	recorded    *recordingapi.Service
-	buckets     *s3.Handler // has a listener of its own
+	routing *routingapi.Service
+	config  *configapi.Service
+	status  *status.Service
+	frames  *frameapi.Service
+	ingest  *ingestapi.Service
+	objects *objectapi.Service
+	bodies  *bodyapi.Service
+	buckets *s3.Handler // has a listener of its own
+
+	cameraAreas
+	jobAreas
 }
 
 func newAreas(cfg *Config, s *sharedDeps) areas {
-	samples := activity.NewCache(s.clusters, s.listings, cmp.Or(cfg.ActivityTimeout, activity.Timeout))
-	usage := func(ctx context.Context, id wire.FrameDBID) (int64, error) { return cfg.Objects.Usage(ctx, id) }
-	guard := objectguard.New(objectguard.Config{
-		View: func() *state.View { return cfg.Store.View() }, Memory: samples.Memory, Usage: usage,
-	})
 	buckets := s3.New(s3.Config{
 		Store: cfg.Store, Objects: cfg.Objects, Tokens: cfg.Tokens, Logger: cfg.Logger, Web: s.web, Control: s.control, Memory: s.objectMemory,
-		URL: cfg.S3URL, Domains: cfg.S3Domains, Origins: cfg.S3Origins, Guard: guard, Traffic: s.traffic, Stopping: s.stopping,
+		URL: cfg.S3URL, Domains: cfg.S3Domains, Origins: cfg.S3Origins, Guard: s.guard, Traffic: s.traffic, Stopping: s.stopping,
 		Buckets: cfg.Buckets,
-	})
-	jobs := jobapi.New(jobapi.Config{
-		Node: cfg.Node, View: func() *state.View { return cfg.Store.View() }, Alive: s.control.Alive, Buckets: cfg.Buckets, Logger: cfg.Logger,
-		Store: func(id wire.FrameDBID) *objects.Store { return cfg.Objects.Store(id) }, Web: s.web, Guard: guard, Stopping: s.stopping,
-		Warning: cfg.JobWarning, Loans: cfg.Loans, Forward: s.control.ForwardGet, IsPersonal: cfg.IsPersonal,
 	})
 	ingest := ingestapi.New(ingestapi.Config{
 		Node: cfg.Node, Store: cfg.Store, Ingest: cfg.Ingest, Logger: cfg.Logger, Web: s.web, Control: s.control,
 		Connections: cfg.connections(), Stopping: s.stopping,
 	})
 	scaler := thumbnail.NewScaler()
-	encoders := &rawjpeg.Pool{FFmpeg: cfg.FFmpeg}
-	jpegs := func() web.JPEGEncoder { return encoders.Open() }
+	cameraWing := newCameraAreas(cfg, s, ingest)
+	jobWing := newJobAreas(cfg, s)
+
 	return areas{
+		cameraAreas: cameraWing,
+		jobAreas:    jobWing,
 		routing: routingapi.New(routingapi.Config{
 			Driver: cfg.Driver, Namespace: cfg.Namespace, Store: cfg.Store, Control: s.control, Clusters: s.clusters,
 			Planner: s.planner,
@@ -162,43 +156,24 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 			Driver: cfg.Driver, Namespace: cfg.Namespace, Nodes: cfg.Nodes,
 			Node: cfg.Node, Ingest: ingest.Status,
 			Password: cfg.Password, Store: cfg.Store, Raft: cfg.Raft, GiveUpNode: cfg.GiveUpNode, Web: s.web, Control: s.control, Stopping: s.stopping,
-			Planner: s.planner, Usage: usage, Tokens: cfg.Tokens,
+			Planner: s.planner, Usage: cfg.usage, Tokens: cfg.Tokens,
 		}),
 		status: status.New(status.Config{
 			Node: cfg.Node, Version: cfg.Version, Driver: cfg.Driver, Socket: cfg.Socket, SocketDir: cfg.SocketDir, StartedAt: cfg.StartedAt,
 			Password: cfg.Password, OtherPasswords: cfg.OtherPasswords, Authority: cfg.authority(), Store: cfg.Store, Sync: cfg.Sync, Tokens: cfg.Tokens,
 			Members: cfg.Members, Findings: cfg.Findings, Senders: ingest.Findings, Ingest: ingest.Status, Ready: cfg.Ready, Gatherer: cfg.Gatherer, S3URL: cfg.S3URL,
-			Kubernetes: cfg.Nodes != nil, Objects: cfg.Objects, Control: s.control, Activity: samples, Uploads: buckets.Findings, Others: s.peerClient, Stopping: s.stopping,
-			Stores: cfg.Buckets.StoreNames(), Jobs: jobs.Findings, Traffic: s.traffic, IsPersonal: cfg.IsPersonal,
+			Kubernetes: cfg.Nodes != nil, Objects: cfg.Objects, Control: s.control, Activity: s.samples, Uploads: buckets.Findings, Others: s.peerClient, Stopping: s.stopping,
+			Stores: cfg.Buckets.StoreNames(), Jobs: jobWing.jobs.Findings, Traffic: s.traffic, IsPersonal: cfg.IsPersonal,
 		}),
 		frames: frameapi.New(frameapi.Config{
-			Store: cfg.Store, Counters: cfg.Counters, Control: s.control, Clusters: s.clusters, Activity: samples, JPEGs: jpegs, Scaler: scaler,
+			Store: cfg.Store, Counters: cfg.Counters, Control: s.control, Clusters: s.clusters, Activity: s.samples, JPEGs: cameraWing.jpegs, Scaler: scaler,
 			Node: cfg.Node, ReadLocal: cfg.ReadLocal, Offer: cfg.Offer, Memory: s.frameMemory, Listings: s.listings, Stopping: s.stopping,
 		}),
-		groups: groupapi.New(groupapi.Config{
-			Node: cfg.Node, Store: cfg.Store, Consumers: cfg.Consumers, Groups: cfg.Groups, Web: s.web, Control: s.control, Clusters: s.clusters, Stopping: s.stopping,
-			JPEGs: jpegs,
-		}),
 		ingest: ingest, buckets: buckets,
-		directories: directoryapi.New(directoryapi.Config{
-			Node: cfg.Node, View: func() *state.View { return cfg.Store.View() }, Control: s.control, Buckets: cfg.Buckets, IsPersonal: cfg.IsPersonal,
-		}),
 		bodies: bodyapi.New(bodyapi.Config{View: func() *state.View { return cfg.Store.View() }, Buckets: cfg.Buckets}),
-		jobs:   jobs,
-		cameras: cameraapi.New(cameraapi.Config{
-			Node: cfg.Node, Store: cfg.Store, Logger: cfg.Logger, Control: s.control, Planner: s.planner,
-			IngestStatus: ingest.Status, Stopping: s.stopping,
-		}),
-		recorded: recordingapi.New(recordingapi.Config{
-			Node: cfg.Node, FFmpeg: cfg.FFmpeg, Store: cfg.Store, Objects: cfg.Objects, Logger: cfg.Logger, Stopping: s.stopping,
-			Control: s.control, Activity: samples,
-		}),
 		objects: objectapi.New(objectapi.Config{
-			Objects: cfg.Objects, Backups: cfg.Backups, Logger: cfg.Logger, Web: s.web, Memory: s.objectMemory, Guard: guard, Stopping: s.stopping,
-			Buckets: cfg.Buckets, Node: cfg.Node, Control: s.control, Scaler: scaler, View: cfg.Store.View,
-			FFmpeg: thumbnail.FFmpeg{
-				Program: cfg.FFmpeg, Timeout: cmp.Or(cfg.ThumbnailTimeout, objectapi.PosterTimeout), ShrinkPhoto: video.ShrinkPhoto, Poster: video.Poster,
-			},
+			Objects: cfg.Objects, Backups: cfg.Backups, Logger: cfg.Logger, Web: s.web, Memory: s.objectMemory, Guard: s.guard, Stopping: s.stopping,
+			Buckets: cfg.Buckets, Node: cfg.Node, Control: s.control, FFmpeg: cameraWing.ffmpeg, Scaler: scaler, View: cfg.Store.View,
 		}),
 	}
 }

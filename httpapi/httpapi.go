@@ -25,8 +25,6 @@ import (
 	"github.com/framedb/framedb/httpapi/ingestapi"
 	"github.com/framedb/framedb/httpapi/objectapi"
 	"github.com/framedb/framedb/httpapi/web"
-	"github.com/framedb/framedb/internal/cameras/api/groupapi"
-	"github.com/framedb/framedb/internal/jobs/keyloan"
 	"github.com/framedb/framedb/internal/lib/deadpeer"
 	"github.com/framedb/framedb/internal/lib/peerauth"
 	"github.com/framedb/framedb/internal/memory/sentinel"
@@ -63,16 +61,12 @@ type Config struct {
 	Specs     control.Specs // nil accepts every valid spec
 	Sentinels *sentinel.Client
 	Objects   objectapi.Objects
-	Backups   control.Backups  // nil where there are no backup targets
-	Ingest    ingestapi.Ingest // nil disables ingestion
-	Consumers groupapi.Consumers
-	Groups    groupapi.Groups   // nil disables changes of groups
+	Backups   control.Backups   // nil where there are no backup targets
+	Ingest    ingestapi.Ingest  // nil disables ingestion
 	Counters  frameapi.Counters // nil for none
 	Nodes     control.Nodes     // nil outside Kubernetes
 	Password  string            // the Redis password, for /v1/credentials and the frames routes
 	Tokens    *web.Tokens       // nil makes each caller without a token an admin
-	// FFmpeg names the program that serves recordings and thumbnails of videos; empty for the one in PATH.
-	FFmpeg string
 	// S3URL is where the listener of ServeS3 is reached; empty for none.
 	S3URL string
 	// S3Domains are host names of the S3 endpoint. In BUCKET.DOMAIN, the first label is the bucket. Optional.
@@ -117,6 +111,9 @@ type Config struct {
 	Gatherer   prometheus.Gatherer   // served at /metrics
 	Registerer prometheus.Registerer // the handlers' own metrics
 
+	CamerasConfig
+	JobsConfig
+
 	// The remaining fields are optional.
 
 	// Prover identifies the agents to each other. Without it, nobody counts as an agent.
@@ -129,12 +126,6 @@ type Config struct {
 	CopyNodes func() copies.Nodes
 	// ActivityTimeout limits the query for the activity of a cluster. 0 means the default. Tests set it.
 	ActivityTimeout time.Duration
-	// ThumbnailTimeout limits the time of ffmpeg for one thumbnail. 0 means the default. Tests set it.
-	ThumbnailTimeout time.Duration
-	// JobWarning, if not empty, is one line that each run of a job shows to its user.
-	JobWarning string
-	// Loans takes the AWS credentials that programs lend. Only a personal agent has it.
-	Loans *keyloan.Loans
 	// IsPersonal is true for a user's own agent, which shows other users not even its metrics.
 	IsPersonal bool
 	// Connected is called for each new connection to the API, and its result when that is closed.

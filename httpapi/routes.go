@@ -11,17 +11,18 @@ import (
 	"github.com/framedb/framedb/httpapi/status"
 	"github.com/framedb/framedb/httpapi/web"
 	"github.com/framedb/framedb/httpapi/web/traffic"
-	"github.com/framedb/framedb/internal/jobs/keyloan"
 )
 
-// routes lists the whole API. Each entry starts with the required role. Changing a mapping
+// routes lists the whole API. cameras.go and jobs.go have the wings' parts of it.
+//
+// Each entry starts with the required role. Changing a mapping
 // needs admin rather than writer, because the first FrameDB's writers only read and follow
 // their mapping. Also, a mapping's metadata holds the number of consumers, which writers
 // do not know.
 //
 // A narrow token may use only the routes that say how to check its patterns.
 func (s *Server) routes() []web.Route {
-	return slices.Concat(s.compatConfigRoutes(), s.compatRoutingRoutes(), s.v1Routes(), s.agentRoutes())
+	return slices.Concat(s.compatConfigRoutes(), s.compatRoutingRoutes(), s.v1Routes(), s.agentRoutes(), s.cameraRoutes(), s.jobRoutes())
 }
 
 // compatConfigRoutes lists the routes of the first FrameDB's config service with their required fields.
@@ -143,9 +144,6 @@ func (s *Server) v1Routes() []web.Route {
 		web.Admin.Delete("/v1/buckets/:name/links", s.config.RemoveLink),
 		web.Writer.Post("/v1/buckets/:name/scan", web.Strict(s.objects.ScanLinks)),
 		web.Admin.Post(control.CheckOriginPath, web.Strict(s.config.CheckOrigin, "folder", "origin")),
-		web.Admin.Post(keyloan.Path, s.jobs.BorrowKeys).WithoutBody(),
-		web.Reader.Get("/v1/directories", s.directories.FindDirectory),
-		web.Admin.Post("/v1/directories", web.Strict(s.directories.LinkDirectory, "path", "file_id")),
 
 		web.Reader.Get("/v1/ingestions", s.control.Reads(s.ingest.ListIngestions, wire.TableIngestions)),
 		web.Reader.Get("/v1/ingestions/:source", s.control.Reads(s.ingest.GetIngestion, wire.TableIngestions)),
@@ -170,35 +168,6 @@ func (s *Server) v1Routes() []web.Route {
 		web.Writer.Post("/v1/frames/:source/decr", web.Quick(wire.ReadDecrementFrames, s.frames.Decrement, "decrements")).Narrow(web.SourceInPath),
 		web.Writer.Post("/v1/frames/:source/retain", web.Strict(s.frames.Retain, "uses")).Narrow(web.SourceInPath),
 
-		web.Reader.Get("/v1/cameras", s.cameras.ListCameras),
-		web.Admin.Post("/v1/cameras/:source", web.Strict(s.cameras.AddCamera, "url")),
-		web.Admin.Patch("/v1/cameras/:source", web.Strict(s.cameras.UpdateCamera)),
-		web.Admin.Delete("/v1/cameras/:source", s.cameras.RemoveCamera),
-		web.Admin.Post("/v1/ingestions/:source/compare", web.Strict(s.cameras.CompareCamera, "url")),
-		web.Admin.Put("/v1/ingestions/:source/record", web.Strict(s.cameras.StartRecording)),
-		web.Admin.Delete("/v1/ingestions/:source/record", s.cameras.StopRecording),
-
-		web.Reader.Get("/v1/recordings/:source", s.recorded.Video).Narrow(web.SourceInPath),
-		web.Reader.Get("/v1/recordings/:source/ranges", s.recorded.Ranges).Narrow(web.SourceInPath),
-		web.Reader.Get("/v1/recordings/:source/frames", s.recorded.Frames).Narrow(web.SourceInPath),
-		web.Reader.Get("/v1/recordings/:source/results", s.recorded.Results).Narrow(web.SourceInPath),
-		web.Reader.Get("/v1/recordings/:source/cut", s.recorded.Cut).Narrow(web.SourceInPath),
-		web.Reader.Get("/v1/recordings/:source/jobs", s.recorded.Jobs).Narrow(web.SourceInPath),
-		web.Reader.Get("/v1/recordings/:source/marks", s.recorded.Marks).Narrow(web.SourceInPath),
-		web.Reader.Get("/v1/unstored", s.recorded.Unstored),
-		web.Admin.Delete("/v1/unstored", s.recorded.DiscardUnstored),
-		web.Reader.Get("/v1/recorded-stages", s.recorded.ListStages),
-		web.Admin.Post("/v1/recorded-stages", web.Strict(s.recorded.StartStage, "stage", "instance")),
-		web.Admin.Delete("/v1/recorded-stages/:stage", s.recorded.StopStage),
-
-		web.Writer.Get("/v1/consume", s.groups.Consume).Narrow(web.AnyScope).ForConsumers(),
-		web.Writer.Put("/v1/runs/:source", web.Strict(s.groups.PutRun, "run")).Narrow(web.SourceInPath),
-		web.Reader.Get("/v1/groups", s.groups.ListGroups),
-		web.Admin.Post("/v1/groups", web.Strict(s.groups.CreateGroup, "group", "sources")),
-		web.Reader.Get("/v1/groups/:name", s.groups.GetGroup),
-		web.Admin.Patch("/v1/groups/:name", web.Strict(s.groups.UpdateGroup)),
-		web.Admin.Delete("/v1/groups/:name", s.groups.RemoveGroup),
-
 		web.Reader.Get("/v1/leases", s.frames.ListLeases),
 		web.Writer.Post("/v1/leases/:lease", web.Strict(s.frames.TakeLease, "ttl_ms", "uses")),
 		web.Writer.Post("/v1/leases/:lease/renew", web.Strict(s.frames.RenewLease, "ttl_ms")),
@@ -214,23 +183,10 @@ func (s *Server) v1Routes() []web.Route {
 		web.Writer.Post("/v1/framedbs/:framedb_id/delete-many", web.Strict(s.objects.DeleteMany, "keys")).Narrow(web.InstanceInPath).Counted(traffic.Delete).DeletingMany(),
 		web.Writer.Post("/v1/framedbs/:framedb_id/move-many", web.Strict(s.objects.MoveMany, "moves")).Narrow(web.InstanceInPath).Counted(traffic.Copy).DeletingMany(),
 		web.Reader.Get("/v1/framedbs/:framedb_id/thumbnail", s.objects.Thumbnail).Narrow(web.InstanceInPath),
-		web.Reader.Get("/v1/framedbs/:framedb_id/outcomes", s.jobs.ObjectOutcomes).Narrow(web.InstanceInPath),
 		calls.Get,
 		calls.Stat,
 		calls.Put,
 		calls.Delete,
-
-		web.Reader.Get("/v1/jobs", s.jobs.ListJobs).Narrow(web.AnyScope),
-		web.Reader.Get("/v1/jobs/:bucket/:name", s.jobs.GetJob).Narrow(s.jobs.BucketInPath),
-		web.Writer.Delete("/v1/jobs/:bucket/:name", s.jobs.RemoveJob).Narrow(s.jobs.BucketInPath),
-		web.Reader.Get("/v1/jobs/:bucket/:name/results", s.jobs.Results).Narrow(s.jobs.BucketInPath),
-		web.Reader.Get("/v1/jobs/:bucket/:name/outcomes", s.jobs.SearchOutcomes).Narrow(s.jobs.BucketInPath),
-		web.Reader.Get("/v1/jobs/:bucket/:name/backlog", s.jobs.GetBacklog).Narrow(s.jobs.BucketInPath),
-		web.Reader.Get("/v1/jobs/:bucket/:name/sample", s.jobs.Sample).Narrow(s.jobs.BucketInPath),
-		web.Writer.Get("/v1/jobs/:bucket/:name/work", s.jobs.Work).Narrow(s.jobs.BucketInPath),
-		web.Writer.Post("/v1/jobs/:bucket/:name/retry", web.Strict(s.jobs.RetryJob)).Narrow(s.jobs.BucketInPath),
-		web.Writer.Post("/v1/jobs/:bucket/:name/redo", web.Strict(s.jobs.RedoJob)).Narrow(s.jobs.BucketInPath),
-		web.Writer.Post("/v1/jobs/:bucket/:name/prune", s.jobs.PruneJob).WithoutBody().Narrow(s.jobs.BucketInPath),
 
 		web.Reader.Get("/v1/backup-targets", s.objects.ListBackupTargets),
 		web.Reader.Get("/v1/framedbs/:framedb_id/backups", s.objects.ListBackups),
@@ -274,9 +230,6 @@ func (s *Server) agentRoutes() []web.Route {
 		web.Reader.Get("/v1/activity", s.status.Activity),
 		web.Reader.Get("/v1/traffic", s.status.Traffic),
 		web.Reader.Get(status.NodeTrafficPath, s.status.NodeTraffic),
-		web.Reader.Get("/v1/backlog/groups", s.groups.GroupBacklogs),
-		web.Reader.Get("/v1/backlog/sources", s.groups.SourceBacklogs),
-		web.Reader.Get("/v1/backlog/behind", s.groups.SourcesBehind),
 		web.Reader.Get("/v1/inputs", s.status.Inputs),
 		web.Reader.Get("/v1/newest", s.status.Newest).Narrow(web.SourcesOrAllowed),
 		web.Reader.Get("/v1/session", s.status.Session).Narrow(web.AnyScope).ForConsumers(),
@@ -288,7 +241,6 @@ func (s *Server) agentRoutes() []web.Route {
 		web.Anyone.Put("/v1/framedbs/:framedb_id/bodies/:body/record", s.bodies.PutRecord).OnlyForAgents(),
 		web.Anyone.Put("/v1/framedbs/:framedb_id/bodies/:body/link", s.bodies.LinkBody).OnlyForAgents(),
 		web.Anyone.Post("/v1/framedbs/:framedb_id/drain", s.bodies.Drain).OnlyForAgents(),
-		web.Anyone.Get("/v1/framedbs/:framedb_id/job-link", s.jobs.Link).OnlyForAgents(),
 		web.Anyone.Get("/v1/framedbs/:framedb_id/linked-file", s.bodies.GetLinkedFile).OnlyForAgents(),
 		web.Anyone.Post("/v1/framedbs/:framedb_id/link-scan", s.bodies.ScanLink).OnlyForAgents(),
 		web.Early("/healthz", s.status.Health),

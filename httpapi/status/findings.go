@@ -93,7 +93,9 @@ func (s *Service) nodeFindings() (list []wire.Finding) {
 		list = s.cfg.Findings()
 	}
 	list = append(list, s.cfg.Senders()...)
-	list = append(list, s.cfg.Jobs()...)
+	if s.cfg.Jobs != nil {
+		list = append(list, s.cfg.Jobs()...)
+	}
 	if reason := s.cfg.Tokens.Failure(); reason != "" {
 		list = append(list, wire.Finding{Grade: wire.GradeWarning, Check: findings.Security, Node: s.cfg.Node,
 			What:   fmt.Sprintf("the API tokens of node %s could not be reloaded: %s", s.cfg.Node, reason),

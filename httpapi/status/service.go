@@ -40,7 +40,7 @@ type Config struct {
 
 	// IsPersonal says that commands reach this agent only with a flag.
 	IsPersonal bool
-	// Jobs returns the findings about the jobs that this agent coordinates.
+	// Jobs returns the findings about the jobs that this agent coordinates. It may be nil.
 	Jobs func() []wire.Finding
 	// Senders returns the findings about refused senders, and Ingest the state of ingestion.
 	Senders func() []wire.Finding
