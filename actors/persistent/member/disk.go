@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/framedb/framedb/internal/lib/hang"
 	"github.com/framedb/framedb/internal/lib/retry"
 	"github.com/framedb/framedb/internal/persistent/copies"
 )
@@ -31,20 +32,20 @@ func (m *member) size(state copies.State) int64 {
 // watchDisk kills the server if its disk hangs while two other members are complete. Galera would call such
 // a member synced, and stop all writes for it. This has a goroutine of its own, because the steps use the disk.
 func (m *member) watchDisk(ctx context.Context) {
+	guard := hang.Guard{Limit: hangTimeout}
+
 	for retry.Sleep(ctx, probeEvery) {
 		dir := m.dispensable.Load()
 		if dir == nil {
 			continue
 		}
 
-		// Nothing can end a write that hangs, so nobody waits for this goroutine when the agent stops.
-		probed := make(chan struct{})
-		go func() {
-			defer close(probed)
-			_ = dir.Probe() // a disk that refuses a write does not hang
-		}()
+		probe := func() { _ = dir.Probe() } // a disk that refuses a write does not hang
+		if guard.Do(ctx, probe) != hang.ErrStalled {
+			continue
+		}
 
-		for !awaitProbe(ctx, probed) {
+		for hangs := true; hangs; hangs = retry.Sleep(ctx, hangTimeout) && guard.Hangs() {
 			if m.dispensable.Swap(nil) == nil {
 				continue
 			}
@@ -55,15 +56,4 @@ func (m *member) watchDisk(ctx context.Context) {
 			}
 		}
 	}
-}
-
-// awaitProbe returns false after hangTimeout.
-func awaitProbe(ctx context.Context, probed <-chan struct{}) bool {
-	select {
-	case <-probed:
-	case <-ctx.Done():
-	case <-time.After(hangTimeout):
-		return false
-	}
-	return true
 }

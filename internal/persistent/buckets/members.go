@@ -73,7 +73,7 @@ func (s *Service) nearestFirst(p *wire.PersistentInstance) []bodies.Member {
 		member := bodies.Member{Node: m.Node, IsDown: isDown(m.Node)}
 		if m.Node == s.cfg.Node {
 			dir := s.Dir(p)
-			member.Store, member.Recorder = ownCopy{Store: dir, dog: &s.disk, buffers: &s.buffers}, dir
+			member.Store, member.Recorder = ownCopy{Store: dir, guard: &s.disk, buffers: &s.buffers}, dir
 		} else {
 			peer := s.remoteOf(p, m.Node)
 			member.Store, member.Recorder = s.cached(p, peer.watched()), peer

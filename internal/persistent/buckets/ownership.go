@@ -132,7 +132,7 @@ func (s *Service) CheckOwner(p *wire.PersistentInstance) error {
 		return last.err
 	}
 
-	if !s.disk.run(look, func() {}) {
+	if s.disk.Do(context.Background(), look) != nil {
 		return last.err
 	}
 	return err

@@ -36,7 +36,7 @@ func (s *Service) Passer(id wire.FrameDBID, to *Recipient) *Passer {
 // Open returns a body that the program verifies itself. It returns nil after any failure. An ordinary get
 // then meets that failure, and marks the damage or reads another copy.
 func (p *Passer) Open(name bodies.Name, info objects.Info) *os.File {
-	if p.service.disk.hangs() {
+	if p.service.disk.Hangs() {
 		return nil
 	}
 

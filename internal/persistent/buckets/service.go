@@ -14,6 +14,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/lib/buffers"
+	"github.com/framedb/framedb/internal/lib/hang"
 	"github.com/framedb/framedb/internal/lib/peerauth"
 	"github.com/framedb/framedb/internal/lib/units"
 	"github.com/framedb/framedb/internal/persistent/bodies"
@@ -81,7 +82,7 @@ type Service struct {
 	judge    unreadable.Judge // of bodies, by their bucket's identity
 
 	verifications, fetches *flights
-	disk                   diskWatchdog
+	disk                   hang.Guard
 
 	incoming         incoming
 	unrecorded       unrecorded
@@ -112,7 +113,7 @@ func New(cfg Config) *Service {
 		cfg.DiskLimit = noDiskLimit
 	}
 
-	s := &Service{cfg: cfg}
+	s := &Service{cfg: cfg, disk: hang.Guard{Limit: diskLimit}}
 	s.peers = &peerauth.Transport{Prover: cfg.Prover, Next: &http.Transport{
 		DialContext: s.dial, MaxIdleConnsPerHost: maxIdle, IdleConnTimeout: idleTimeout, DisableCompression: true,
 		ExpectContinueTimeout: 2 * stallLimit, // the watchdog comes first

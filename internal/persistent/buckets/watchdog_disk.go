@@ -4,10 +4,10 @@ import (
 	"context"
 	"io"
 	"os"
-	"sync/atomic"
 	"time"
 
 	"github.com/framedb/framedb/internal/lib/buffers"
+	"github.com/framedb/framedb/internal/lib/hang"
 	"github.com/framedb/framedb/internal/lib/localfile"
 	"github.com/framedb/framedb/internal/persistent/bodies"
 )
@@ -15,43 +15,11 @@ import (
 // diskLimit is how long a member's read waits for its own disk. A false alarm costs only a read over the network.
 const diskLimit = 5 * time.Second
 
-// diskWatchdog lets callers leave a call to this node's disk, which nothing can cancel.
-type diskWatchdog struct {
-	abandoned atomic.Int64 // the calls that have yet to return
-}
-
-// hangs reports whether a call has outlasted diskLimit, and has not returned. Each further one would hold a thread too.
-func (d *diskWatchdog) hangs() bool { return d.abandoned.Load() > 0 }
-
-// run reports whether call has returned within diskLimit. If not, its goroutine stays until it does, and then calls discard.
-func (d *diskWatchdog) run(call, discard func()) (isDone bool) {
-	done, left := make(chan struct{}), make(chan struct{})
-	go func() {
-		call()
-
-		select {
-		case done <- struct{}{}:
-		case <-left:
-			discard()
-			d.abandoned.Add(-1)
-		}
-	}()
-
-	select {
-	case <-done:
-		return true
-	case <-time.After(diskLimit):
-		d.abandoned.Add(1)
-		close(left)
-		return false
-	}
-}
-
 // ownCopy is the folder of the member on this node. Its reads fail while the disk hangs, so that they
 // go on with another member. Writes need no watchdog, because a put waits for only two members.
 type ownCopy struct {
 	bodies.Store
-	dog     *diskWatchdog
+	guard   *hang.Guard
 	buffers *buffers.Pool
 }
 
@@ -59,20 +27,15 @@ func errDiskHangs() error { return transient("this node's disk has not answered 
 
 // Open implements bodies.Store.
 func (c ownCopy) Open(ctx context.Context, s bodies.Section) (io.ReadCloser, error) {
-	var body io.ReadCloser
-	var err error
-
-	open := func() { body, err = c.Store.Open(ctx, s) }
-	discard := func() {
-		if err == nil {
-			body.Close()
-		}
-	}
-	if c.dog.hangs() || !c.dog.run(open, discard) {
+	if c.guard.Hangs() {
 		return nil, errDiskHangs()
 	}
 
-	if err != nil {
+	open := func(context.Context, *hang.Watch) (io.ReadCloser, error) { return c.Store.Open(ctx, s) }
+	body, err := c.guard.Call(context.Background(), open)
+	if err == hang.ErrStalled {
+		return nil, errDiskHangs()
+	} else if err != nil {
 		return nil, err
 	}
 	return &ownBody{from: c, body: body}, nil
@@ -81,6 +44,13 @@ func (c ownCopy) Open(ctx context.Context, s bodies.Section) (io.ReadCloser, err
 type ownBody struct {
 	from ownCopy
 	body io.ReadCloser // nil once a read has been abandoned, which then closes it
+}
+
+// diskRead is the result of one read. The guard closes its body if it comes too late.
+type diskRead struct {
+	io.Closer
+	n   int
+	err error
 }
 
 func (b *ownBody) Read(p []byte) (int, error) {
@@ -96,16 +66,18 @@ func (b *ownBody) Read(p []byte) (int, error) {
 	buffer := b.from.buffers.Get(len(p))
 	piece := buffer.Bytes[:len(p)]
 
-	var n int
-	var err error
-	if !b.from.dog.run(func() { n, err = body.Read(piece) }, func() { body.Close() }) {
+	read, err := b.from.guard.Call(context.Background(), func(context.Context, *hang.Watch) (diskRead, error) {
+		n, err := body.Read(piece)
+		return diskRead{Closer: body, n: n, err: err}, nil
+	})
+	if err != nil {
 		b.body = nil
 		return 0, errDiskHangs()
 	}
 
-	copy(p, piece[:n])
+	copy(p, piece[:read.n])
 	b.from.buffers.Put(buffer)
-	return n, err
+	return read.n, read.err
 }
 
 func (b *ownBody) Close() error {

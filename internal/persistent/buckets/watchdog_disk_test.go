@@ -14,6 +14,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/internal/lib/buffers"
+	"github.com/framedb/framedb/internal/lib/hang"
 	"github.com/framedb/framedb/internal/persistent/bodies"
 	"github.com/framedb/framedb/internal/test/testkit"
 )
@@ -63,7 +64,7 @@ func TestOwnCopyFailsWhileItsDiskHangs(t *testing.T) {
 	for _, call := range []string{"open", "read"} {
 		synctest.Test(t, func(t *testing.T) {
 			disk := &hangingDisk{hangsIn: call, recovers: make(chan struct{})}
-			store := ownCopy{Store: disk, dog: new(diskWatchdog), buffers: new(buffers.Pool)}
+			store := ownCopy{Store: disk, guard: &hang.Guard{Limit: diskLimit}, buffers: new(buffers.Pool)}
 
 			piece := []byte("peer")
 			for range 2 {
@@ -101,7 +102,7 @@ func TestOwnCopyReadsAFileFromItsPosition(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	body := &ownBody{from: ownCopy{dog: new(diskWatchdog), buffers: new(buffers.Pool)}, body: file}
+	body := &ownBody{from: ownCopy{guard: &hang.Guard{Limit: diskLimit}, buffers: new(buffers.Pool)}, body: file}
 	defer body.Close()
 	if got, err := io.ReadAll(body); err != nil || !bytes.Equal(got, content[bodies.BlockSize:]) {
 		t.Errorf("got %d bytes and %v, want the file after its first block", len(got), err)
@@ -118,14 +119,22 @@ func TestPasserOpensNoFileWhileTheDiskHangs(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	for abandoned, wantFile := range map[int64]bool{0: true, 1: false} {
-		s.disk.abandoned.Store(abandoned)
+	wantFile := func(want bool) {
 		file := p.Open(bodies.Name{1}, objects.Info{})
-		if (file != nil) != wantFile {
-			t.Errorf("with %d calls that hang: got the file %v, want one: %v", abandoned, file, wantFile)
+		if (file != nil) != want {
+			t.Errorf("got the file %v, want one: %v", file, want)
 		}
 		file.Close()
 	}
+	wantFile(true)
+
+	synctest.Test(t, func(t *testing.T) {
+		recovers := make(chan struct{})
+		defer close(recovers)
+
+		_ = s.disk.Do(t.Context(), func() { <-recovers })
+		wantFile(false)
+	})
 }
 
 func TestCheckOwnerKeepsItsVerdictWhileTheDiskHangs(t *testing.T) {
@@ -147,5 +156,5 @@ func TestCheckOwnerKeepsItsVerdictWhileTheDiskHangs(t *testing.T) {
 	writer, err := os.OpenFile(description, os.O_WRONLY, 0)
 	m.must(err)
 	m.must(writer.Close())
-	testkit.Until(t, "the disk counts as recovered", testkit.Holds(func() bool { return !m.from.disk.hangs() }))
+	testkit.Until(t, "the disk counts as recovered", testkit.Holds(func() bool { return !m.from.disk.Hangs() }))
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"maps"
 	"sync"
+
+	"github.com/framedb/framedb/internal/lib/hang"
 )
 
 // admissions is what this process knows of roots without a bucket's database. It is safe for concurrent use.
@@ -69,7 +71,7 @@ func (a *admissions) noteChecked(origin string, g *grant) {
 // root has changed since the last read.
 //
 // Errors: ErrUnavailable, ctx's.
-func (l *link) admit(ctx context.Context, t tree, w *watch) error {
+func (l *link) admit(ctx context.Context, t tree, w *hang.Watch) error {
 	d, isDirectory := t.(*directory)
 	if !isDirectory {
 		return nil
@@ -81,7 +83,7 @@ func (l *link) admit(ctx context.Context, t tree, w *watch) error {
 	}
 
 	var m memory
-	err := w.aside(func() (err error) {
+	err := w.Aside(func() (err error) {
 		m, err = l.recall(ctx)
 		return err
 	})

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/lib/hang"
 	"github.com/framedb/framedb/internal/persistent/s3url"
 )
 
@@ -22,7 +23,7 @@ func (s *Service) Check(ctx context.Context, spec wire.LinkSpec, isGranted bool)
 		l.GrantedBy = s.cfg.Node
 	}
 
-	seen, err := enterUnchecked(ctx, l, func(ctx context.Context, t tree, _ *watch) (*grant, error) {
+	seen, err := enterUnchecked(ctx, l, func(ctx context.Context, t tree, _ *hang.Watch) (*grant, error) {
 		if bucket, isS3 := t.(*s3Tree); isS3 {
 			return nil, checkPrefix(ctx, bucket)
 		}
@@ -92,7 +93,7 @@ func (s *Service) Shows(ctx context.Context, dir string) bool {
 				continue
 			}
 
-			overlaps, _ := enterUnchecked(ctx, l, func(_ context.Context, t tree, _ *watch) (bool, error) {
+			overlaps, _ := enterUnchecked(ctx, l, func(_ context.Context, t tree, _ *hang.Watch) (bool, error) {
 				return slices.ContainsFunc(t.(*directory).roots(), func(root *directory) bool { return root.overlaps(dir) }), nil
 			})
 			if overlaps {

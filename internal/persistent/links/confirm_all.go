@@ -8,6 +8,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/lib/hang"
 )
 
 // ConfirmAll returns those of the linked files that still have the given stamp. Confirm tells the caller
@@ -34,7 +35,7 @@ func (s *Service) ConfirmAll(ctx context.Context, bucket wire.FrameDBID, wanted 
 
 // confirmHere opens the origin only once. It returns nil if that is unavailable.
 func (l *link) confirmHere(ctx context.Context, files []objects.Info) []bool {
-	hasStamp, _ := enter(ctx, l, func(ctx context.Context, t tree, _ *watch) ([]bool, error) {
+	hasStamp, _ := enter(ctx, l, func(ctx context.Context, t tree, _ *hang.Watch) ([]bool, error) {
 		hasStamp := make([]bool, len(files))
 		for i, info := range files {
 			_, err := l.statVersion(ctx, t, info.Key, info.Sum)

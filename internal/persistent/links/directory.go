@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/lib/hang"
 )
 
 // maxSymlinks bounds a chain of symbolic links.
@@ -39,7 +40,7 @@ type directory struct {
 
 	node     wire.NodeName
 	reserved []fs.FileInfo
-	watch    *watch
+	watch    *hang.Watch
 	listings *listings
 	// reservedName is that of OriginsConfig.
 	reservedName string
@@ -287,7 +288,7 @@ func fileOf(name string, info fs.FileInfo) file {
 }
 
 func (d *directory) stat(_ context.Context, name string) (file, error) {
-	defer d.watch.progress()
+	defer d.watch.Progress()
 
 	f, err := d.find(name)
 	if err != nil {
@@ -313,7 +314,7 @@ func (d *directory) explain(name string, err error) error {
 
 // openFile opens exactly the version that stat has returned.
 func (d *directory) openFile(want file) (*os.File, error) {
-	defer d.watch.progress()
+	defer d.watch.Progress()
 
 	f, err := d.find(want.name)
 	var opened *os.File

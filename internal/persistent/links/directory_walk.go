@@ -107,7 +107,7 @@ func (d *directory) namesFor(ctx context.Context, dir *os.Root, dirName string, 
 		return names, err
 	}
 	return slices.DeleteFunc(names, func(base string) bool {
-		d.watch.progress()
+		d.watch.Progress()
 		return !files.Match(dirName+base) && !files.MayMatchBelow(dirName+base)
 	}), err
 }
@@ -121,7 +121,7 @@ func (d *directory) readNames(ctx context.Context, dir *os.Root) (names []string
 
 	for ctx.Err() == nil {
 		more, err := opened.Readdirnames(namesTogether)
-		d.watch.progress()
+		d.watch.Progress()
 		names = append(names, more...)
 
 		if err == io.EOF {
@@ -131,7 +131,7 @@ func (d *directory) readNames(ctx context.Context, dir *os.Root) (names []string
 		}
 	}
 
-	d.watch.aside(func() error {
+	d.watch.Aside(func() error {
 		slices.Sort(names)
 		return nil
 	})
@@ -159,7 +159,7 @@ func (d *directory) examine(ctx context.Context, dir *os.Root, dirName, base str
 	}
 
 	info, err := dir.Lstat(base)
-	d.watch.progress()
+	d.watch.Progress()
 
 	switch {
 	case err != nil:

@@ -6,13 +6,13 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/lib/hang"
 )
 
 // ScanOnThisThread scans a link without its guard, so that a test can give the thread another user.
 func (s *Service) ScanOnThisThread(ctx context.Context, bucket wire.FrameDBID, folder string, progress Progress) (wire.LinkScan, error) {
 	l := s.linksOf(bucket, folder)[0]
-	w := &watch{timer: time.AfterFunc(time.Hour, func() {}), limit: time.Hour}
-	defer w.timer.Stop()
+	w := hang.NewWatch(time.Hour, func() {})
 
 	m, err := l.recall(ctx)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"syscall"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/lib/hang"
 )
 
 // FileID returns "DEVICE:INODE" of a directory that this agent may link. The spec has passed Validate.
@@ -19,7 +20,7 @@ func (s *Service) FileID(ctx context.Context, spec wire.LinkSpec, isGranted bool
 		l.GrantedBy = s.cfg.Node
 	}
 
-	id, err := guarded(ctx, l.guard(), func(_ context.Context, w *watch) (string, error) {
+	id, err := guarded(ctx, l.guard(), func(_ context.Context, w *hang.Watch) (string, error) {
 		t, err := l.openTree(ctx, w)
 		if err != nil {
 			return "", err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/lib/hang"
 )
 
 // sampledEntries is how many entries of a directory its Fingerprint has.
@@ -46,7 +47,7 @@ func (s *Service) Fingerprint(ctx context.Context, spec wire.LinkSpec, isGranted
 		l.GrantedBy = s.cfg.Node
 	}
 
-	return enterUnchecked(ctx, l, func(_ context.Context, t tree, _ *watch) (Fingerprint, error) {
+	return enterUnchecked(ctx, l, func(_ context.Context, t tree, _ *hang.Watch) (Fingerprint, error) {
 		d, isDirectory := t.(*directory)
 		if !isDirectory {
 			return Fingerprint{}, unavailable("%s is not a directory", spec.Origin)

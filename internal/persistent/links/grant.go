@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/lib/hang"
 )
 
 // maxRootSymlinks bounds the symbolic links on the way to a root, as Linux does.
@@ -222,7 +223,7 @@ func grantOf(t tree) (*grant, error) {
 // renewGrant checks the root of a ready link, and remembers what has changed with good right. That gives a
 // link of an older version its grant without a scan. The caller has the link's turn.
 func (l *link) renewGrant(ctx context.Context, m memory) error {
-	seen, err := enterUnchecked(ctx, l, func(ctx context.Context, t tree, _ *watch) (*grant, error) {
+	seen, err := enterUnchecked(ctx, l, func(ctx context.Context, t tree, _ *hang.Watch) (*grant, error) {
 		if err := l.checkRoot(ctx, t, m); err != nil {
 			return nil, err
 		}

@@ -2,29 +2,23 @@ package links
 
 import (
 	"context"
-	"errors"
 	"io"
 	"maps"
 	"sync"
-	"sync/atomic"
 	"time"
 
+	"github.com/framedb/framedb/internal/lib/hang"
 	"github.com/framedb/framedb/internal/persistent/s3client"
 )
 
 // maxCalls bounds the calls to one origin that run at once. Each may block a thread for ever.
 const maxCalls = 64
 
-// guard keeps an origin that hangs from holding its callers. No system call on a dead mount can be
-// interrupted, so each call gets a goroutine that its caller can abandon.
+// guard keeps an origin that hangs from holding its callers, and bounds the calls to it.
 type guard struct {
+	hang.Guard
 	what  string // names the origin in errors
-	limit time.Duration
 	slots chan struct{}
-	// stuck counts the calls that have exceeded the limit, and have not returned. New calls then fail at once.
-	stuck atomic.Int32
-	// canInterrupt is true if a call ends with its context. None is then stuck, and fails no other.
-	canInterrupt bool
 }
 
 // guards has a guard for each origin that is in use.
@@ -48,7 +42,7 @@ func (g *guards) of(what string) *guard {
 		if g.canInterrupt { // such a call blocks no thread
 			calls = s3client.MaxReads
 		}
-		g.byName[what] = &guard{what: what, limit: g.limit, canInterrupt: g.canInterrupt, slots: make(chan struct{}, calls)}
+		g.byName[what] = &guard{what: what, Guard: hang.Guard{Limit: g.limit, CanInterrupt: g.canInterrupt}, slots: make(chan struct{}, calls)}
 	}
 	return g.byName[what]
 }
@@ -62,76 +56,29 @@ func (g *guards) forgetIdle() {
 }
 
 func (g *guard) errStalled() error {
-	return unavailable("%s has not answered for %v: check its mount and its server", g.what, g.limit)
+	return unavailable("%s has not answered for %v: check its mount and its server", g.what, g.Limit)
 }
 
-// watch measures the time that a call waits for its origin.
-type watch struct {
-	timer *time.Timer
-	limit time.Duration
-}
-
-// progress says that the origin has answered.
-func (w *watch) progress() { w.timer.Reset(w.limit) }
-
-// aside runs f, which waits for something other than the origin.
-func (w *watch) aside(f func() error) error {
-	w.timer.Stop()
-	defer w.progress()
-	return f()
-}
-
-var errStalled = errors.New("the origin has stalled")
-
-// outcome is what a guarded call has returned.
-type outcome[T any] struct {
-	result T
-	err    error
-}
-
-// guarded returns when f does, when ctx ends, or when f has made no progress for the guard's limit. So f
-// may outlive this call, and must share no variable with its caller. A result that comes too late is
-// closed, if it is an io.Closer.
+// guarded is like hang.Guard.Call. It waits for a slot first, and fails at once while the origin hangs.
 //
 // Errors: ErrUnavailable, ctx's, and f's.
-func guarded[T any](ctx context.Context, g *guard, f func(context.Context, *watch) (T, error)) (none T, err error) {
+func guarded[T any](ctx context.Context, g *guard, f func(context.Context, *hang.Watch) (T, error)) (none T, err error) {
 	if err := g.acquire(ctx); err != nil {
 		return none, err
 	}
 
-	call, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	done := make(chan outcome[T])
-
-	go func() {
-		var o outcome[T]
-		g.run(cancel, func(w *watch) { o.result, o.err = f(call, w) })
-
-		select {
-		case done <- o:
-		case <-call.Done():
-			if closer, isCloser := any(o.result).(io.Closer); isCloser && o.err == nil {
-				closer.Close()
-			}
-		}
-	}()
-
-	select {
-	case o := <-done:
-		if o.err == nil || context.Cause(call) != errStalled {
-			return o.result, o.err
-		}
-	case <-call.Done():
-	}
-
-	if context.Cause(call) == errStalled {
+	result, err := g.Call(ctx, func(ctx context.Context, w *hang.Watch) (T, error) {
+		defer func() { <-g.slots }()
+		return f(ctx, w)
+	})
+	if err == hang.ErrStalled {
 		return none, g.errStalled()
 	}
-	return none, ctx.Err()
+	return result, err
 }
 
 func (g *guard) acquire(ctx context.Context) error {
-	if g.stuck.Load() > 0 {
+	if g.Hangs() {
 		return g.errStalled()
 	}
 
@@ -144,54 +91,21 @@ func (g *guard) acquire(ctx context.Context) error {
 	select {
 	case g.slots <- struct{}{}:
 		return nil
-	case <-time.After(g.limit):
+	case <-time.After(g.Limit):
 		return g.errStalled()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-// run calls f in an acquired slot. It goes on watching after the caller has left.
-func (g *guard) run(cancel context.CancelCauseFunc, f func(*watch)) {
-	defer func() { <-g.slots }()
-
-	var verdict sync.Once // either the call is stuck, or it has returned in time
-	isStuck := false
-	w := &watch{limit: g.limit}
-	w.timer = time.AfterFunc(g.limit, func() {
-		verdict.Do(func() {
-			isStuck = !g.canInterrupt
-			if isStuck {
-				g.stuck.Add(1)
-			}
-			cancel(errStalled)
-		})
-	})
-
-	f(w)
-
-	w.timer.Stop()
-	verdict.Do(func() {})
-	if isStuck {
-		g.stuck.Add(-1)
-	}
-}
-
 // close closes what a guarded call has opened. On some file systems, even that waits for the server.
 func (g *guard) close(c io.Closer) {
-	if g.stuck.Load() > 0 {
+	if g.Hangs() {
 		go c.Close()
 		return
 	}
 
-	closed := make(chan struct{})
-	go func() {
-		defer close(closed)
-		c.Close()
-	}()
-
-	select {
-	case <-closed:
-	case <-time.After(g.limit):
-	}
+	// A close that hangs fails no other call, so it has a guard of its own.
+	own := hang.Guard{Limit: g.Limit}
+	_ = own.Do(context.Background(), func() { c.Close() })
 }

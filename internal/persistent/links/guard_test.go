@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/lib/hang"
 )
 
 type closeCounter struct{ closed *atomic.Int32 }
@@ -26,7 +27,7 @@ func TestGuardBoundsTheCallsToAnOriginThatHangs(t *testing.T) {
 		mount := make(chan struct{})
 		var entered, closed atomic.Int32
 		call := func(origin string) error {
-			_, err := guarded(t.Context(), all.of(origin), func(context.Context, *watch) (io.Closer, error) {
+			_, err := guarded(t.Context(), all.of(origin), func(context.Context, *hang.Watch) (io.Closer, error) {
 				if origin == "nas" {
 					entered.Add(1)
 					<-mount
@@ -67,12 +68,12 @@ func TestGuardLetsASlowCallGoOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all := guards{limit: time.Second}
 
-		_, err := guarded(t.Context(), all.of("nas"), func(_ context.Context, w *watch) (int, error) {
+		_, err := guarded(t.Context(), all.of("nas"), func(_ context.Context, w *hang.Watch) (int, error) {
 			for range 10 {
 				<-time.After(900 * time.Millisecond)
-				w.progress()
+				w.Progress()
 			}
-			return 0, w.aside(func() error {
+			return 0, w.Aside(func() error {
 				<-time.After(time.Minute)
 				return nil
 			})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/lib/hang"
 	"github.com/framedb/framedb/internal/persistent/bodies"
 )
 
@@ -143,7 +144,7 @@ func (s *Service) ReadAhead(ctx context.Context, bucket wire.FrameDBID, info obj
 		return isRead
 	}
 
-	opened, err := enter(ctx, l, func(ctx context.Context, t tree, w *watch) (*os.File, error) {
+	opened, err := enter(ctx, l, func(ctx context.Context, t tree, w *hang.Watch) (*os.File, error) {
 		opened, err := l.openOriginal(ctx, t, info)
 		if err != nil {
 			return nil, err
@@ -161,7 +162,7 @@ func (s *Service) ReadAhead(ctx context.Context, bucket wire.FrameDBID, info obj
 	return err == nil
 }
 
-func discard(ctx context.Context, r *io.SectionReader, w *watch) error {
+func discard(ctx context.Context, r *io.SectionReader, w *hang.Watch) error {
 	piece := make([]byte, min(pieceSize, r.Size()))
 
 	for ctx.Err() == nil {
@@ -170,7 +171,7 @@ func discard(ctx context.Context, r *io.SectionReader, w *watch) error {
 		} else if err != nil {
 			return err
 		}
-		w.progress()
+		w.Progress()
 	}
 	return ctx.Err()
 }

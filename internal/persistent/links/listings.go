@@ -9,6 +9,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/framedb/framedb/internal/lib/hang"
 )
 
 const (
@@ -44,7 +46,7 @@ func newListings() *listings {
 }
 
 // has reports whether a directory lists a name. It says no only after it has read the directory.
-func (l *listings) has(dir *os.File, name string, w *watch) (bool, error) {
+func (l *listings) has(dir *os.File, name string, w *hang.Watch) (bool, error) {
 	info, err := dir.Stat()
 	if err != nil {
 		return false, err
@@ -64,12 +66,12 @@ func (l *listings) has(dir *os.File, name string, w *watch) (bool, error) {
 	return listed.has(hash), nil
 }
 
-func (l *listings) read(dir *os.File, info fs.FileInfo, w *watch) (*listedNames, error) {
+func (l *listings) read(dir *os.File, info fs.FileInfo, w *hang.Watch) (*listedNames, error) {
 	listed := &listedNames{modified: info.ModTime(), began: time.Now()}
 
 	for {
 		names, err := dir.Readdirnames(namesTogether)
-		w.progress()
+		w.Progress()
 		if err == io.EOF {
 			break
 		} else if err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/lib/glob"
+	"github.com/framedb/framedb/internal/lib/hang"
 	"github.com/framedb/framedb/internal/lib/listing"
 	"github.com/framedb/framedb/internal/lib/retry"
 	"github.com/framedb/framedb/internal/persistent/bodies"
@@ -33,7 +34,7 @@ const (
 type merge struct {
 	link   *link
 	tree   tree
-	watch  *watch
+	watch  *hang.Watch
 	tables bodies.LinkTables
 	ctx    context.Context // of the scan, because a visitor gets none
 	prefix string
@@ -154,7 +155,7 @@ func (m *merge) fillRows() error {
 		return nil
 	}
 
-	err := m.watch.aside(func() (err error) {
+	err := m.watch.Aside(func() (err error) {
 		m.rows, err = m.tables.Files(m.ctx, m.link.id(), m.prefix, m.next, rowsTogether)
 		return err
 	})
@@ -248,7 +249,7 @@ func exampleOf(name string) string {
 }
 
 func (m *merge) flush() error {
-	return m.watch.aside(func() error {
+	return m.watch.Aside(func() error {
 		err := m.progress(m.report.Files, m.report.Bytes, m.witnesses)
 		if err == nil { // first, so that no job takes a new file without its ctime
 			err = m.tables.PutChanges(m.ctx, m.link.id(), m.changes)
@@ -276,7 +277,7 @@ func (m *merge) settle() error {
 	for _, f := range m.unsettled {
 		newest = max(newest, f.modified)
 	}
-	m.watch.aside(func() error {
+	m.watch.Aside(func() error {
 		retry.Sleep(m.ctx, min(time.Until(time.UnixMicro(newest).Add(settleTime)), settleTime))
 		return nil
 	})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/lib/hang"
 	"github.com/framedb/framedb/internal/persistent/bodies"
 )
 
@@ -120,7 +121,7 @@ func (o *object) read(ctx context.Context) ([]byte, error) {
 	}
 
 	body, piece := o.body, o.piece[:min(pieceSize, o.end-o.off)]
-	return guarded(ctx, o.guard, func(context.Context, *watch) ([]byte, error) {
+	return guarded(ctx, o.guard, func(context.Context, *hang.Watch) ([]byte, error) {
 		n, err := io.ReadAtLeast(body, piece, min(len(piece), 1))
 		return piece[:n], err
 	})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/lib/glob"
+	"github.com/framedb/framedb/internal/lib/hang"
 	"github.com/framedb/framedb/internal/persistent/s3url"
 )
 
@@ -46,8 +47,8 @@ var (
 // that is not what was linked.
 //
 // Errors: ErrUnavailable, ctx's, and f's.
-func enter[T any](ctx context.Context, l *link, f func(context.Context, tree, *watch) (T, error)) (T, error) {
-	return enterUnchecked(ctx, l, func(ctx context.Context, t tree, w *watch) (none T, err error) {
+func enter[T any](ctx context.Context, l *link, f func(context.Context, tree, *hang.Watch) (T, error)) (T, error) {
+	return enterUnchecked(ctx, l, func(ctx context.Context, t tree, w *hang.Watch) (none T, err error) {
 		if err := l.admit(ctx, t, w); err != nil {
 			return none, err
 		}
@@ -56,8 +57,8 @@ func enter[T any](ctx context.Context, l *link, f func(context.Context, tree, *w
 }
 
 // enterUnchecked is like enter, for a caller that shows no file, or calls checkRoot itself.
-func enterUnchecked[T any](ctx context.Context, l *link, f func(context.Context, tree, *watch) (T, error)) (T, error) {
-	return guarded(ctx, l.guard(), func(ctx context.Context, w *watch) (result T, err error) {
+func enterUnchecked[T any](ctx context.Context, l *link, f func(context.Context, tree, *hang.Watch) (T, error)) (T, error) {
+	return guarded(ctx, l.guard(), func(ctx context.Context, w *hang.Watch) (result T, err error) {
 		t, err := l.openTree(ctx, w)
 		if err != nil {
 			return result, err
@@ -76,7 +77,7 @@ func (l *link) guard() *guard {
 	return all.of(l.Origin + " on node " + string(l.service.cfg.Node))
 }
 
-func (l *link) openTree(ctx context.Context, w *watch) (tree, error) {
+func (l *link) openTree(ctx context.Context, w *hang.Watch) (tree, error) {
 	origins, node := l.service.cfg.Origins, l.service.cfg.Node
 
 	if url, isURL := s3url.FromOrigin(l.Origin); isURL {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/lib/hang"
 )
 
 const (
@@ -64,7 +65,7 @@ func (l *link) ask(ctx context.Context, method, route string, query url.Values) 
 }
 
 func (l *link) statThere(ctx context.Context, key objects.Key) (Stat, error) {
-	return guarded(ctx, l.guardOfNode(), func(ctx context.Context, _ *watch) (info Stat, err error) {
+	return guarded(ctx, l.guardOfNode(), func(ctx context.Context, _ *hang.Watch) (info Stat, err error) {
 		body, err := l.ask(ctx, http.MethodGet, "linked-file", url.Values{"key": {string(key)}})
 		if err != nil {
 			return info, err
@@ -85,7 +86,7 @@ func (l *link) openThere(ctx context.Context, s section) (io.ReadCloser, error) 
 		"offset": {strconv.FormatInt(s.off, 10)}, "length": {strconv.FormatInt(s.n, 10)},
 	}
 
-	return guarded(ctx, l.guardOfNode(), func(ctx context.Context, _ *watch) (io.ReadCloser, error) {
+	return guarded(ctx, l.guardOfNode(), func(ctx context.Context, _ *hang.Watch) (io.ReadCloser, error) {
 		return openLasting(ctx, func(ctx context.Context) (io.ReadCloser, error) {
 			return l.ask(ctx, http.MethodGet, "linked-file", query)
 		})
@@ -99,7 +100,7 @@ func (l *link) scanThere(ctx context.Context, req wire.ScanLinks, progress Progr
 		query.Set("files", s.Files)
 	}
 
-	return guarded(ctx, l.guardOfNode(), func(ctx context.Context, w *watch) (wire.LinkStatus, error) {
+	return guarded(ctx, l.guardOfNode(), func(ctx context.Context, w *hang.Watch) (wire.LinkStatus, error) {
 		query.Set("key", l.Folder)
 		query.Set("seen", strconv.FormatUint(l.service.cfg.View().Index(), 10)) // the bucket may just have become ready
 		body, err := l.ask(ctx, http.MethodPost, "link-scan", query)
@@ -108,7 +109,7 @@ func (l *link) scanThere(ctx context.Context, req wire.ScanLinks, progress Progr
 		}
 		defer body.Close()
 
-		for lines := json.NewDecoder(body); ; w.progress() {
+		for lines := json.NewDecoder(body); ; w.Progress() {
 			var line ScanLine
 			err := lines.Decode(&line)
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/lib/hang"
 	"github.com/framedb/framedb/internal/persistent/bodies"
 )
 
@@ -42,7 +43,7 @@ func (l *link) statHere(ctx context.Context, key objects.Key) (Stat, error) {
 
 // statOrigin calls a file missing only if its origin is there.
 func (l *link) statOrigin(ctx context.Context, key objects.Key) (Stat, error) {
-	return enter(ctx, l, func(ctx context.Context, t tree, w *watch) (Stat, error) {
+	return enter(ctx, l, func(ctx context.Context, t tree, w *hang.Watch) (Stat, error) {
 		f, err := t.stat(ctx, l.nameOf(key))
 		if err == nil {
 			return l.statOf(f), nil
@@ -51,7 +52,7 @@ func (l *link) statOrigin(ctx context.Context, key objects.Key) (Stat, error) {
 		}
 
 		var m memory
-		err = w.aside(func() (err error) {
+		err = w.Aside(func() (err error) {
 			m, err = l.recall(ctx)
 			return err
 		})
@@ -67,7 +68,7 @@ func (l *link) statOrigin(ctx context.Context, key objects.Key) (Stat, error) {
 
 // statShared succeeds only if this node sees what the last scan has seen.
 func (l *link) statShared(ctx context.Context, key objects.Key) (Stat, error) {
-	seen, err := enter(ctx, l, func(ctx context.Context, t tree, _ *watch) (file, error) { return t.stat(ctx, l.nameOf(key)) })
+	seen, err := enter(ctx, l, func(ctx context.Context, t tree, _ *hang.Watch) (file, error) { return t.stat(ctx, l.nameOf(key)) })
 	if err != nil {
 		return Stat{}, err
 	}
@@ -119,7 +120,7 @@ func (l *link) open(ctx context.Context, s section) (io.ReadCloser, *guard, erro
 }
 
 func (l *link) openHere(ctx context.Context, s section) (io.ReadCloser, error) {
-	return enter(ctx, l, func(ctx context.Context, t tree, _ *watch) (io.ReadCloser, error) {
+	return enter(ctx, l, func(ctx context.Context, t tree, _ *hang.Watch) (io.ReadCloser, error) {
 		if bucket, isS3 := t.(*s3Tree); isS3 && s.n > 0 && s.off+s.n <= s.size {
 			hasStamp := func(sent file) bool { return l.rowOf(sent).Stamp == s.stamp }
 			return bucket.openIf(ctx, file{name: l.nameOf(s.key), size: s.size}, s.off, s.n, hasStamp)
@@ -147,7 +148,7 @@ func (s *Service) Original(ctx context.Context, bucket wire.FrameDBID, info obje
 		return nil
 	}
 
-	opened, _ := enter(ctx, l, func(ctx context.Context, t tree, _ *watch) (*os.File, error) {
+	opened, _ := enter(ctx, l, func(ctx context.Context, t tree, _ *hang.Watch) (*os.File, error) {
 		opened, err := l.openOriginal(ctx, t, info)
 		if err == nil && !accept(opened) {
 			opened.Close()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/lib/hang"
 )
 
 // parallelReads is how many distant files one call fetches or examines at once.
@@ -52,7 +53,7 @@ func (l *link) readAll(ctx context.Context, info objects.Info) ([]byte, error) {
 
 // readMounted opens the origin only once.
 func (l *link) readMounted(ctx context.Context, files []objects.Info) map[objects.Key][]byte {
-	data, _ := enter(ctx, l, func(ctx context.Context, t tree, _ *watch) (map[objects.Key][]byte, error) {
+	data, _ := enter(ctx, l, func(ctx context.Context, t tree, _ *hang.Watch) (map[objects.Key][]byte, error) {
 		data := make(map[objects.Key][]byte, len(files))
 		for _, info := range files {
 			if bytes, err := l.readWhole(ctx, t, info); err == nil {

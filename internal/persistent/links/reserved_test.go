@@ -9,6 +9,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/lib/glob"
+	"github.com/framedb/framedb/internal/lib/hang"
 )
 
 // reasons is a visitor that keeps why each name is left out.
@@ -30,7 +31,7 @@ func TestWalkCountsAReservedFolder(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer d.close()
-	d.reservedName, d.watch = "backups", &watch{timer: time.NewTimer(time.Hour), limit: time.Hour}
+	d.reservedName, d.watch = "backups", hang.NewWatch(time.Hour, func() {})
 
 	got, want := reasons{}, reasons{"backups": wire.LeftOutExcluded}
 	if err := d.walk(t.Context(), "", got); err != nil || !maps.Equal(got, want) {

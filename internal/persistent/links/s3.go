@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/lib/hang"
 	"github.com/framedb/framedb/internal/persistent/s3client"
 )
 
@@ -25,7 +26,7 @@ type s3Tree struct {
 	reader s3Reader
 	origin string // as the link names it
 	prefix string
-	watch  *watch
+	watch  *hang.Watch
 	isLent bool // the credentials are a program's
 }
 
@@ -52,7 +53,7 @@ func (t *s3Tree) explain(ctx context.Context, err error) error {
 
 // hasObjects fails if the keys cannot be listed.
 func (t *s3Tree) hasObjects(ctx context.Context) (has bool, err error) {
-	defer t.watch.progress()
+	defer t.watch.Progress()
 
 	err = t.reader.List(ctx, t.prefix, 1, func(s3client.Object) bool {
 		has = true
@@ -73,7 +74,7 @@ func (t *s3Tree) stat(ctx context.Context, name string) (file, error) {
 	}
 
 	o, exists, err := t.reader.Stat(ctx, t.prefix+name)
-	t.watch.progress()
+	t.watch.Progress()
 	if exists {
 		return t.fileOf(o), nil
 	}
@@ -86,7 +87,7 @@ func (t *s3Tree) stat(ctx context.Context, name string) (file, error) {
 	// The agent's key may have been refused as a whole, until just before that listing.
 	if errors.Is(err, wire.ErrForbidden) {
 		o, exists, err = t.reader.Stat(ctx, t.prefix+name)
-		t.watch.progress()
+		t.watch.Progress()
 	}
 
 	if exists {
@@ -129,7 +130,7 @@ func (t *s3Tree) openIf(ctx context.Context, f file, off, n int64, isVersion fun
 	}
 
 	get := func(ctx context.Context) (io.ReadCloser, error) {
-		defer t.watch.progress()
+		defer t.watch.Progress()
 
 		return t.reader.Open(ctx, s3client.Section{
 			Key: t.prefix + f.name, Size: f.size, Offset: off, Length: n,
@@ -156,7 +157,7 @@ func (t *s3Tree) walk(ctx context.Context, dir string, v visitor) error {
 	var lastHidden string
 	var failure error
 
-	err := t.reader.ListSorted(ctx, t.prefix+dir, t.watch.progress, func(o s3client.Object) error {
+	err := t.reader.ListSorted(ctx, t.prefix+dir, t.watch.Progress, func(o s3client.Object) error {
 		f := t.fileOf(o)
 		hidden, why := t.hidesPath(f.name)
 

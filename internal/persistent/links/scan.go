@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/lib/hang"
 	"github.com/framedb/framedb/internal/persistent/bodies"
 )
 
@@ -162,7 +163,7 @@ func (l *link) scanInTurn(ctx context.Context, dir string, req wire.ScanLinks, p
 		}
 	}
 
-	result, err := enterUnchecked(ctx, l, func(ctx context.Context, t tree, w *watch) (scanResult, error) {
+	result, err := enterUnchecked(ctx, l, func(ctx context.Context, t tree, w *hang.Watch) (scanResult, error) {
 		return l.scanTree(ctx, t, w, dir, req, before, progress)
 	})
 	if err != nil {
@@ -181,7 +182,7 @@ type scanResult struct {
 	memory memory
 }
 
-func (l *link) scanTree(ctx context.Context, t tree, w *watch, dir string, req wire.ScanLinks, m memory, progress Progress) (result scanResult, err error) {
+func (l *link) scanTree(ctx context.Context, t tree, w *hang.Watch, dir string, req wire.ScanLinks, m memory, progress Progress) (result scanResult, err error) {
 	if err := l.checkRoot(ctx, t, m); err != nil {
 		return result, err
 	}
@@ -191,7 +192,7 @@ func (l *link) scanTree(ctx context.Context, t tree, w *watch, dir string, req w
 	m.Root, m.Problem, m.IsScanning = t.identity(), "", true
 	l.service.mounts.note(l.key(), t)
 
-	err = w.aside(func() error {
+	err = w.Aside(func() error {
 		return l.service.withTables(ctx, l.bucket, func(tables bodies.LinkTables) error {
 			if err := tables.Prepare(ctx); err != nil {
 				return err
@@ -207,7 +208,7 @@ func (l *link) scanTree(ctx context.Context, t tree, w *watch, dir string, req w
 				return l.beforeWrite(ctx, &m, witnesses)
 			}
 
-			w.progress()
+			w.Progress()
 			err := scan.run(dir)
 			if err == nil {
 				err = l.checkRootAfter(ctx, w, scan.report, m)
@@ -218,7 +219,7 @@ func (l *link) scanTree(ctx context.Context, t tree, w *watch, dir string, req w
 			if err != nil {
 				return err
 			}
-			return w.aside(func() error { return l.remember(ctx, result.memory) })
+			return w.Aside(func() error { return l.remember(ctx, result.memory) })
 		})
 	})
 	return result, err
@@ -226,7 +227,7 @@ func (l *link) scanTree(ctx context.Context, t tree, w *watch, dir string, req w
 
 // checkRootAfter tells unreadable names from a mount that has failed during the scan. A job fails for
 // the former, and waits for the latter.
-func (l *link) checkRootAfter(ctx context.Context, w *watch, report wire.LinkScan, m memory) error {
+func (l *link) checkRootAfter(ctx context.Context, w *hang.Watch, report wire.LinkScan, m memory) error {
 	if !slices.ContainsFunc(report.LeftOut, func(left wire.LeftOut) bool { return left.Reason == wire.LeftOutUnreadable }) {
 		return nil
 	}

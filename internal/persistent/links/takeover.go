@@ -10,6 +10,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/lib/findings"
+	"github.com/framedb/framedb/internal/lib/hang"
 	"github.com/framedb/framedb/internal/persistent/bodies"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -109,7 +110,7 @@ func (l *link) takeOver(ctx context.Context, cause takeoverCause) error {
 		return err
 	}
 
-	_, err = enterUnchecked(ctx, l, func(ctx context.Context, t tree, _ *watch) (struct{}, error) {
+	_, err = enterUnchecked(ctx, l, func(ctx context.Context, t tree, _ *hang.Watch) (struct{}, error) {
 		return struct{}{}, l.checkSameMount(ctx, t.(*directory), m, rows)
 	})
 	if err != nil {

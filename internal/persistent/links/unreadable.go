@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/lib/findings"
 	"github.com/framedb/framedb/internal/lib/glob"
+	"github.com/framedb/framedb/internal/lib/hang"
 	"github.com/framedb/framedb/internal/lib/uncached"
 	"github.com/framedb/framedb/internal/persistent/unreadable"
 )
@@ -67,7 +68,7 @@ func (l *link) neighborsOf(ctx context.Context, key objects.Key) (unreadable.Pro
 	}
 
 	inRoot := func(ctx context.Context, f func(context.Context, tree) error) error {
-		_, err := enter(ctx, l, func(ctx context.Context, t tree, _ *watch) (struct{}, error) {
+		_, err := enter(ctx, l, func(ctx context.Context, t tree, _ *hang.Watch) (struct{}, error) {
 			if err := l.checkRoot(ctx, t, m); err != nil {
 				return struct{}{}, err
 			}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/lib/hang"
 	"github.com/framedb/framedb/internal/persistent/s3client"
 	"github.com/framedb/framedb/internal/persistent/s3url"
 )
@@ -73,7 +74,7 @@ func (o *Origins) covering(url s3url.URL) []string {
 	return names
 }
 
-func (l *link) openURL(ctx context.Context, url s3url.URL, w *watch) (tree, error) {
+func (l *link) openURL(ctx context.Context, url s3url.URL, w *hang.Watch) (tree, error) {
 	origins := l.service.cfg.Origins
 	t := &s3Tree{origin: url.String(), prefix: url.Prefix, selection: l.selection(), watch: w}
 
@@ -116,7 +117,7 @@ func (s *Service) CanRead(ctx context.Context, bucket wire.FrameDBID, key object
 		return false
 	}
 
-	_, err := enter(ctx, l, func(ctx context.Context, t tree, _ *watch) (struct{}, error) {
+	_, err := enter(ctx, l, func(ctx context.Context, t tree, _ *hang.Watch) (struct{}, error) {
 		return struct{}{}, readFirstByte(ctx, t, l.nameOf(key))
 	})
 	return err == nil || err == io.EOF
@@ -138,7 +139,7 @@ func checkURL(ctx context.Context, t *s3Tree) error {
 		hasObjects = o.Key != t.prefix
 		return !hasObjects
 	})
-	t.watch.progress()
+	t.watch.Progress()
 
 	if err != nil || hasObjects {
 		return t.explain(ctx, err)

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"io"
 	"os"
-	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/lib/hang"
 	"github.com/framedb/framedb/internal/lib/localfile"
 )
 
@@ -40,18 +40,14 @@ func (p *Pool) ReadFile(ctx context.Context, id wire.FrameDBID, file io.ReaderAt
 }
 
 func (p *Pool) readDisk(ctx context.Context, id wire.FrameDBID, file io.ReaderAt, buffer []byte, offset int64) error {
-	result := make(chan error, 1)
-	go func() {
-		_, err := file.ReadAt(buffer, offset)
-		result <- err
-	}()
+	var readErr error
+	guard := hang.Guard{Limit: p.Patience}
 
-	select {
-	case err := <-result:
-		return err
-	case <-time.After(p.Patience):
+	switch guard.Do(ctx, func() { _, readErr = file.ReadAt(buffer, offset) }) {
+	case nil:
+		return readErr
+	case hang.ErrStalled:
 		p.pause(id)
-	case <-ctx.Done():
 	}
 	return ErrAbandoned
 }
