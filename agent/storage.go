@@ -95,8 +95,9 @@ func (s sweeper) SweepQuickly(ctx context.Context, id wire.FrameDBID) (objects.S
 }
 
 func (s sweeper) sweep(ctx context.Context, id wire.FrameDBID, ages objects.SweepAges) (objects.Swept, error) {
-	limit := clocks.Limit{Trusts: func(now time.Time) bool { return s.clocks.TrustsDatabase(string(id), now) }}
-	swept, err := s.pool.Store(id).Sweep(clocks.WithLimit(ctx, limit), ages)
+	trusts := func(now time.Time) bool { return s.clocks.TrustsDatabase(string(id), now) }
+	ages.Limit = &objects.SweepLimit{Trusts: trusts}
+	swept, err := s.pool.Store(id).Sweep(ctx, ages)
 
 	if row, found := s.view().Persistent(id); found && row.Bodies != nil && !errors.Is(err, wire.ErrUnavailable) {
 		err = cmp.Or(err, s.fences.LiftLeftover(ctx, id))

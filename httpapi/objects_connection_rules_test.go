@@ -54,12 +54,12 @@ func (b *countedPuts) Put(_ context.Context, key objects.Key, src *objects.Sourc
 	return objects.Info{Key: key}, errors.Join(err, b.failure)
 }
 
-func (b *countedPuts) Delete(context.Context, objects.Key, objects.Condition) error {
+func (b *countedPuts) Delete(context.Context, objects.Key, objects.DeleteOptions) error {
 	b.deletes.Add(1)
 	return b.failure
 }
 
-func (b *countedPuts) Open(context.Context, objects.Key) (objects.Object, error) {
+func (b *countedPuts) Open(context.Context, objects.Key, objects.GetOptions) (objects.Object, error) {
 	<-b.answers
 	return nil, wire.Errorf(wire.CodeNotFound, "no such object")
 }

@@ -31,7 +31,7 @@ func (z zeros) Put(_ context.Context, key objects.Key, src *objects.Source, _ ob
 	return objects.Info{Key: key, Size: n, Sum: src.Sum()}, nil
 }
 
-func (z zeros) Open(_ context.Context, key objects.Key) (objects.Object, error) {
+func (z zeros) Open(_ context.Context, key objects.Key, _ objects.GetOptions) (objects.Object, error) {
 	if key == "one" {
 		return &zeroObject{size: 1, left: 1, sum: objects.SumOf(zeroBytes[:1])}, nil
 	}

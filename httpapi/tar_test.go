@@ -143,8 +143,8 @@ func TestTarHasAFolderInKeyOrder(t *testing.T) {
 		a.tar(route+"/tar?last=e").want(t, "e")
 		a.tar(route + "/tar?prefix=none").want(t)
 
-		var batch prefetch.Batch
-		if _, err := store.ListSorted(prefetch.With(t.Context(), &batch), objects.ListOptions{Prefix: "f/3"}); err != nil || len(batch.Data) != 10 {
+		var batch objects.Prefetched
+		if _, err := store.ListSorted(t.Context(), objects.ListOptions{Prefix: "f/3", Prefetch: &batch}); err != nil || len(batch.Data) != 10 {
 			t.Errorf("%s: a listing brings %d small objects along (%v), want 10", id, len(batch.Data), err)
 		}
 	}
@@ -175,8 +175,8 @@ func (f scriptedFolder) ListSorted(_ context.Context, opts objects.ListOptions) 
 	return page, f.list(opts.After)
 }
 
-func (f scriptedFolder) Open(ctx context.Context, key objects.Key) (objects.Object, error) {
-	object, _ := f.zeros.Open(ctx, "one")
+func (f scriptedFolder) Open(ctx context.Context, key objects.Key, opts objects.GetOptions) (objects.Object, error) {
+	object, _ := f.zeros.Open(ctx, "one", opts)
 	return renamedObject{object, key}, f.open(string(key))
 }
 

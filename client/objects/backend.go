@@ -16,10 +16,14 @@ type Backend interface {
 	//
 	// Errors: ErrPrecondition; errors from src.
 	Put(ctx context.Context, key Key, src *Source, opts PutOptions) (Info, error)
-	// Open finds an object for reading.
+	// Open finds an object for reading. It accepts a range outside the object, because Store
+	// checks the range and IfMatch, and then calls Section.
 	//
 	// Errors: ErrNotFound, ErrCorrupt.
-	Open(ctx context.Context, key Key) (Object, error)
+	Open(ctx context.Context, key Key, opts GetOptions) (Object, error)
+	// GetBatch reads and verifies what it can of up to MaxPage valid keys in one round trip, which may
+	// be nothing. Store reads each other object by itself, and so learns why it is missing.
+	GetBatch(ctx context.Context, keys []Key, limit int64) map[Key]Content
 	// Stat returns an object's metadata.
 	//
 	// Errors: ErrNotFound.
@@ -29,10 +33,20 @@ type Backend interface {
 	// Errors: ErrConflict with Field "cursor" if the previous page came from another server
 	// process. The caller must start again.
 	List(ctx context.Context, opts ListOptions) (Page, error)
+	// ListSorted serves Store.ListSorted. It gets no Cursor.
+	ListSorted(ctx context.Context, opts ListOptions) (Page, error)
 	// Delete checks the condition and removes the object in one atomic step.
 	//
 	// Errors: ErrNotFound, ErrPrecondition.
-	Delete(ctx context.Context, key Key, cond Condition) error
+	Delete(ctx context.Context, key Key, opts DeleteOptions) error
+	// DeleteBatch is like Delete for up to MaxPage valid and different keys, in one round trip. It has not
+	// touched a key that its result lacks. Store deletes each of those by itself, unless another key has
+	// an error that concerns all keys.
+	DeleteBatch(ctx context.Context, keys []Key) map[Key]error
+	// CanWaitForReplicas reports whether Put and Delete accept Replicas above 0. If not, Store refuses such a call.
+	CanWaitForReplicas() bool
+	// Hidden returns the backend of Store.Hidden. Sweep and Close cover both key spaces.
+	Hidden(ctx context.Context) (Backend, error)
 	// Sweep frees data that belongs to no visible object.
 	Sweep(ctx context.Context, ages SweepAges) (Swept, error)
 	// Close closes all connections.
@@ -57,28 +71,6 @@ type Object interface {
 	Close() error
 }
 
-// Sorter is a Backend that supports Store.ListSorted. It gets no Cursor.
-type Sorter interface {
-	ListSorted(ctx context.Context, opts ListOptions) (Page, error)
-}
-
-// Hider is a Backend that supports Store.Hidden. Its Sweep covers both key spaces, and its
-// Close closes both.
-type Hider interface {
-	Hidden(ctx context.Context) (Backend, error)
-}
-
-// Replicator is a Backend that can wait for replicas, in Put too. Store refuses that wish for any other.
-type Replicator interface {
-	DeleteWith(ctx context.Context, key Key, opts DeleteOptions) error
-}
-
-// RangeOpener is a Backend that opens an object more cheaply if it knows the range. Store
-// still calls Section, and OpenRange accepts a range outside the object.
-type RangeOpener interface {
-	OpenRange(ctx context.Context, key Key, r Range) (Object, error)
-}
-
 // SweepAges says how old something must be to be swept.
 type SweepAges struct {
 	// Abandoned is how long an upload may be idle before it is swept. If its writer resumes,
@@ -90,6 +82,27 @@ type SweepAges struct {
 	// Quick skips the steps that examine every key, so that the sweep costs only what it
 	// frees and can run every few seconds.
 	Quick bool
+	// Limit, if not nil, restricts what a persistent instance deletes by its own clock.
+	Limit *SweepLimit `json:"-"`
+}
+
+// SweepLimit restricts what the sweep of a database deletes by age.
+type SweepLimit struct {
+	// Trusts gets the database's time, and reports whether the sweep may go by it. Nil means no.
+	Trusts func(time.Time) bool
+	// Room, if not nil, names the expired objects that must go even so.
+	Room *SweepRoom
+}
+
+// SweepRoom asks a sweep for space on a full disk. It deletes the objects below Prefix that have expired
+// first, until Bytes are freed.
+type SweepRoom struct {
+	Prefix string
+	Bytes  int64
+
+	// The sweep adds to these fields.
+	Objects int
+	Freed   int64
 }
 
 // DefaultSweepAges returns the default ages.

@@ -12,13 +12,6 @@ import (
 	"github.com/framedb/framedb/internal/memory/replicawait"
 )
 
-// BatchDeleter is a Backend that deletes many objects in one round trip.
-type BatchDeleter interface {
-	// DeleteBatch is like Delete for up to MaxPage valid and different keys. It has not touched a key that its result
-	// lacks. Store deletes each of those by itself, unless another key has an error that concerns all keys.
-	DeleteBatch(ctx context.Context, keys []Key) map[Key]error
-}
-
 // parallelDeletes is how many objects DeleteMany deletes at a time, if each needs a call of its own.
 const parallelDeletes = 4
 
@@ -66,8 +59,8 @@ func (d *deletion) deletePage(ctx context.Context, backend Backend, page []Key) 
 	}
 
 	keys = slices.DeleteFunc(keys, d.isSettled)
-	if deleter, ok := backend.(BatchDeleter); ok && len(keys) > 0 {
-		for key, err := range deleter.DeleteBatch(ctx, keys) {
+	if len(keys) > 0 {
+		for key, err := range backend.DeleteBatch(ctx, keys) {
 			d.note(key, err)
 		}
 	}
@@ -77,7 +70,7 @@ func (d *deletion) deletePage(ctx context.Context, backend Backend, page []Key) 
 	for _, key := range slices.DeleteFunc(keys, d.isSettled) {
 		singles.Go(func() error {
 			if !d.isSettled(key) {
-				d.note(key, backend.Delete(ctx, key, Condition{}))
+				d.note(key, backend.Delete(ctx, key, DeleteOptions{}))
 			}
 			return nil
 		})

@@ -19,6 +19,18 @@ type ListOptions struct {
 	// Delimiter, if not empty, groups keys into Page.Folders. A key is in a folder if the
 	// delimiter occurs after the prefix. Such a listing omits frames (see Info.IsFrame).
 	Delimiter string
+	// Prefetch serves the agent. If it is not nil, it receives the bytes of the page's small objects in a sorted
+	// listing, and in any listing of a persistent instance. It is ignored over REST.
+	Prefetch *Prefetched `json:"-"`
+}
+
+// Prefetched has the bytes that one listing has read along. It is not safe for concurrent use.
+type Prefetched struct {
+	// Data has the objects whose bytes match the listed size and checksum. The caller gets each other
+	// object by itself, and so learns whether it is large, foreign, linked, damaged, replaced or deleted.
+	Data map[Key][]byte
+	// Left counts the objects at the end of the page that were not considered, because Data was full.
+	Left int
 }
 
 // MaxPage is the maximum number of objects per page.
@@ -62,22 +74,18 @@ func (s *Store) List(ctx context.Context, opts ListOptions) (Page, error) {
 // In Redis it reads an index. Values from other programs and from older versions of this
 // package enter that index at the next Sweep, so use List where no object may be missed.
 //
-// Errors besides those of Store: ErrForbidden if the backend is no Sorter.
+// Errors besides those of Store: ErrForbidden without a direct connection to the instance.
 func (s *Store) ListSorted(ctx context.Context, opts ListOptions) (Page, error) {
 	b, opts, err := s.prepareList(ctx, opts)
 	if err != nil {
 		return Page{}, err
 	}
-	sorter, ok := b.(Sorter)
-	if !ok {
-		return Page{}, unsupported("sorted listings")
-	}
 	opts.After, opts.Cursor = max(opts.After, opts.Cursor), ""
 	if !isKeyPart(opts.Prefix) {
-		_, err := sorter.ListSorted(ctx, ListOptions{Limit: 1}) // reports an unknown instance
+		_, err := b.ListSorted(ctx, ListOptions{Limit: 1}) // reports an unknown instance
 		return Page{}, err
 	}
-	return sorter.ListSorted(ctx, opts)
+	return b.ListSorted(ctx, opts)
 }
 
 // prepareList checks the limit and applies its default.

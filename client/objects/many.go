@@ -18,13 +18,6 @@ type Content struct {
 	Err error
 }
 
-// BatchGetter is a Backend that reads many objects in one round trip.
-type BatchGetter interface {
-	// GetBatch returns what it can for up to MaxPage valid keys. It has verified the bytes. Store reads
-	// each other object by itself, and so learns why it is missing.
-	GetBatch(ctx context.Context, keys []Key, limit int64) map[Key]Content
-}
-
 // GetMany returns whole, verified objects of at most limit bytes each, in the order of the keys. A key
 // that cannot be read has its own error, and does not affect the others. Equal keys may share their
 // Data. Through an agent, one request brings up to MaxPage objects.
@@ -38,11 +31,8 @@ func (s *Store) GetMany(ctx context.Context, keys []Key, limit int64) ([]Content
 
 	contents := make([]Content, 0, len(keys))
 	for page := range slices.Chunk(keys, MaxPage) {
-		var batch map[Key]Content
-		if getter, ok := b.(BatchGetter); ok {
-			valid := slices.DeleteFunc(slices.Clone(page), func(key Key) bool { return key.Validate() != nil })
-			batch = getter.GetBatch(ctx, valid, limit)
-		}
+		valid := slices.DeleteFunc(slices.Clone(page), func(key Key) bool { return key.Validate() != nil })
+		batch := b.GetBatch(ctx, valid, limit)
 
 		for _, key := range page {
 			c, found := batch[key]

@@ -8,7 +8,6 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/lib/leanread"
 )
 
 // Range is a byte range of an object, as in HTTP.
@@ -59,6 +58,7 @@ type Reader struct {
 	ctx       context.Context // from Get, because Read takes no context
 	obj       Object
 	hash      *xxh3.Hasher128 // nil for a range, a linked file or an already verified object
+	isLean    bool
 	offset    int64
 	length    int64
 	remaining int64
@@ -71,7 +71,7 @@ func newReader(ctx context.Context, obj Object, opts GetOptions) (*Reader, error
 	if len(opts.IfMatch) > 0 && !slices.Contains(opts.IfMatch, info.Sum) {
 		return nil, wire.Errorf(wire.CodePrecondition, "the object %q has a different checksum", info.Key)
 	}
-	r := &Reader{ctx: ctx, obj: obj, length: info.Size, remaining: info.Size}
+	r := &Reader{ctx: ctx, obj: obj, isLean: opts.IsLeanFor(info.Size), length: info.Size, remaining: info.Size}
 	if opts.Range == nil {
 		if !obj.Checked() && !info.Linked {
 			r.hash = xxh3.New128()
@@ -108,8 +108,8 @@ func (r *Reader) bufferedData() int64 {
 	if r.length < size {
 		limit += 1 << 20 // a range is read in whole parts
 	}
-	if leanread.Applies(r.ctx, size) {
-		return min(limit, leanread.Bytes+128<<10)
+	if r.isLean {
+		return min(limit, LeanBytes+128<<10)
 	}
 	if size > MaxBuffered {
 		return min(limit, 5<<20) // only a row of a database is held whole

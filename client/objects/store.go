@@ -27,7 +27,7 @@ func New(b Backend) *Store { return &Store{backend: b} }
 // parts of a multipart upload. Its objects appear in no listing or backup of s, so give them
 // a TTL. A deleted one is not kept for its readers. Closing the result does nothing.
 //
-// Its methods return ErrForbidden if the backend is no Hider.
+// Its methods return ErrForbidden without a direct connection to the instance.
 func (s *Store) Hidden() *Store { return &Store{backend: s.backend, hidden: true} }
 
 // space returns the backend of the store's key space.
@@ -35,15 +35,7 @@ func (s *Store) space(ctx context.Context) (Backend, error) {
 	if !s.hidden {
 		return s.backend, nil
 	}
-	hider, ok := s.backend.(Hider)
-	if !ok {
-		return nil, unsupported("hidden objects")
-	}
-	return hider.Hidden(ctx)
-}
-
-func unsupported(feature string) error {
-	return wire.Errorf(wire.CodeForbidden, "%s need a direct connection to the instance", feature)
+	return s.backend.Hidden(ctx)
 }
 
 // PutOptions says how an object is stored.
@@ -66,6 +58,9 @@ type PutOptions struct {
 	// Expires, if not zero, replaces TTL. It is by the database's clock, as in Info. Without a
 	// direct connection to the instance, the object expires later by the time that the put takes.
 	Expires time.Time
+	// Present serves the agent. If a persistent instance's clock is far behind this time, TTL counts from
+	// this time. It is ignored over REST.
+	Present time.Time `json:"-"`
 	Condition
 	// Replicas is the least number of a cluster's replicas that must confirm the write (Redis WAIT), or
 	// MasterOnly. Without MasterOnly, a write always waits for half of the cluster's members, rounded
@@ -126,7 +121,7 @@ func (s *Store) Put(ctx context.Context, key Key, r io.Reader, opts PutOptions) 
 	if err != nil {
 		return Info{}, err
 	}
-	if _, waits := b.(Replicator); opts.Replicas > 0 && !waits {
+	if opts.Replicas > 0 && !b.CanWaitForReplicas() {
 		return Info{}, replicawait.NotACluster()
 	}
 	if !opts.Expires.IsZero() { // for a backend that knows only a TTL
@@ -147,6 +142,30 @@ type GetOptions struct {
 	Range *Range
 	// IfMatch, if not empty, requires that the object has one of these checksums.
 	IfMatch []Sum
+
+	// The other fields serve the agent, and are ignored over REST.
+
+	// Lean makes the reader of a large object keep at most LeanBytes between two calls. It then makes
+	// more round trips.
+	Lean bool `json:"-"`
+	// Take, if not nil, is offered the body of a whole object in a bucket. It reports whether it has
+	// opened the body itself. The get then opens nothing unless it is read.
+	Take func(Body) (isTaken bool) `json:"-"`
+}
+
+// LeanBytes is the most that a lean reader keeps between two calls.
+const LeanBytes = 512 << 10
+
+// IsLeanFor reports whether an object of this size is to be read leanly. One of up to MaxBuffered bytes
+// may be stored as one piece, and is not kept for its readers when it is replaced.
+func (o GetOptions) IsLeanFor(size int64) bool { return o.Lean && size > MaxBuffered }
+
+// Body is the file of an object in a bucket, which a get has looked up and not opened yet.
+type Body struct {
+	Name [16]byte
+	Info Info
+	// Sums reads the checksums of all blocks from the database.
+	Sums func() ([]byte, error)
 }
 
 // Get opens an object. The caller must close the reader. ctx also applies to its reads.
@@ -157,7 +176,11 @@ func (s *Store) Get(ctx context.Context, key Key, opts GetOptions) (*Reader, err
 	if err := key.Validate(); err != nil {
 		return nil, err
 	}
-	obj, err := s.open(ctx, key, opts.Range)
+	b, err := s.space(ctx)
+	if err != nil {
+		return nil, err
+	}
+	obj, err := b.Open(ctx, key, opts)
 	if err != nil {
 		return nil, err
 	}
@@ -167,17 +190,6 @@ func (s *Store) Get(ctx context.Context, key Key, opts GetOptions) (*Reader, err
 		return nil, err
 	}
 	return r, nil
-}
-
-func (s *Store) open(ctx context.Context, key Key, r *Range) (Object, error) {
-	b, err := s.space(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if opener, ok := b.(RangeOpener); ok && r != nil {
-		return opener.OpenRange(ctx, key, *r)
-	}
-	return b.Open(ctx, key)
 }
 
 // Stat returns an object's metadata.
@@ -236,13 +248,10 @@ func (s *Store) DeleteWith(ctx context.Context, key Key, opts DeleteOptions) err
 		return err
 	}
 
-	if replicator, waits := b.(Replicator); waits && (opts.Replicas != 0 || opts.ReplicaTimeout != 0) {
-		return replicator.DeleteWith(ctx, key, opts)
-	}
-	if opts.Replicas > 0 {
+	if opts.Replicas > 0 && !b.CanWaitForReplicas() {
 		return replicawait.NotACluster()
 	}
-	return b.Delete(ctx, key, opts.Condition)
+	return b.Delete(ctx, key, opts)
 }
 
 // Sweep frees abandoned uploads, replaced versions and expired objects. Call it

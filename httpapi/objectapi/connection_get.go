@@ -45,16 +45,17 @@ func (l *connection) get(ctx context.Context, request localconn.Message) error {
 	defer g.call.End()
 
 	var body *passedBody
+	var take func(objects.Body) bool
 	if g.passer != nil {
-		ctx = bodies.WithTaker(ctx, func(found bodies.Found) bool {
+		take = func(found objects.Body) bool {
 			body = g.take(ctx, found)
 			return body != nil
-		})
+		}
 	}
 
 	var reader *objects.Reader
-	done, err := l.cfg.Memory.Download(ctx, func(ctx context.Context) (_ *objects.Reader, err error) {
-		reader, err = l.store.Get(ctx, request.Key, objects.GetOptions{})
+	done, err := l.cfg.Memory.Download(ctx, func(isLean bool) (_ *objects.Reader, err error) {
+		reader, err = l.store.Get(ctx, request.Key, objects.GetOptions{Lean: isLean, Take: take})
 		if err == nil && body != nil {
 			return nil, reader.Close()
 		}
@@ -79,7 +80,7 @@ func (l *connection) get(ctx context.Context, request localconn.Message) error {
 }
 
 // take returns nil if the get must read the body itself.
-func (g *localGet) take(ctx context.Context, found bodies.Found) *passedBody {
+func (g *localGet) take(ctx context.Context, found objects.Body) *passedBody {
 	body := &passedBody{file: g.open(ctx, found.Name, found.Info), info: found.Info}
 	if body.file == nil {
 		return nil

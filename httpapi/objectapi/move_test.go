@@ -21,7 +21,7 @@ func (b *oneObjectBackend) Stat(context.Context, objects.Key) (objects.Info, err
 	return b.info, nil
 }
 
-func (b *oneObjectBackend) Delete(_ context.Context, _ objects.Key, cond objects.Condition) error {
+func (b *oneObjectBackend) Delete(_ context.Context, _ objects.Key, cond objects.DeleteOptions) error {
 	err := cond.Check(true, b.info.Sum)
 	b.isDeleted = err == nil
 	return err

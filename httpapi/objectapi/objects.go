@@ -323,7 +323,8 @@ func (s *Service) GetObject(c *gin.Context) (web.Reply, error) {
 	ctx := s.cfg.Buckets.Join(c.Request.Context(), localRequestOf(c, at, &req))
 
 	var got download
-	done, err := s.cfg.Memory.Download(ctx, func(ctx context.Context) (_ *objects.Reader, err error) {
+	done, err := s.cfg.Memory.Download(ctx, func(isLean bool) (_ *objects.Reader, err error) {
+		req.Lean = isLean
 		got, err = at.open(ctx, req)
 		return got.reader, err
 	})

@@ -114,8 +114,10 @@ func (t *tarStream) sendPage(ctx context.Context) (more bool, err error) {
 	}
 	defer reserved.Release()
 
-	var batch prefetch.Batch
-	page, err := t.store.ListSorted(prefetch.With(ctx, &batch), t.next)
+	var batch objects.Prefetched
+	opts := t.next
+	opts.Prefetch = &batch
+	page, err := t.store.ListSorted(ctx, opts)
 	if err != nil {
 		return false, err
 	}
@@ -137,7 +139,7 @@ func (t *tarStream) sendPage(ctx context.Context) (more bool, err error) {
 	return page.Next != "" || batch.Left > 0, t.out.Flush()
 }
 
-func memoryOf(page []objects.Info, batch *prefetch.Batch) int64 {
+func memoryOf(page []objects.Info, batch *objects.Prefetched) int64 {
 	size := 0
 	for _, o := range page {
 		size += listedMemory + len(batch.Data[o.Key])
@@ -149,7 +151,7 @@ func memoryOf(page []objects.Info, batch *prefetch.Batch) int64 {
 }
 
 // send adds a listed object to the tar, unless the token does not allow it or it is gone.
-func (t *tarStream) send(ctx context.Context, o objects.Info, batch *prefetch.Batch) error {
+func (t *tarStream) send(ctx context.Context, o objects.Info, batch *objects.Prefetched) error {
 	switch {
 	case web.Revoked(t.c).Err() != nil:
 		return web.RetryableError(wire.CodeUnavailable, "the token has changed or was revoked: resume with after=")
@@ -173,8 +175,8 @@ func (t *tarStream) send(ctx context.Context, o objects.Info, batch *prefetch.Ba
 
 func (t *tarStream) copy(ctx context.Context, key objects.Key) error {
 	var r *objects.Reader
-	done, err := t.cfg.Memory.Download(ctx, func(ctx context.Context) (_ *objects.Reader, err error) {
-		r, err = t.store.Get(ctx, key, objects.GetOptions{})
+	done, err := t.cfg.Memory.Download(ctx, func(isLean bool) (_ *objects.Reader, err error) {
+		r, err = t.store.Get(ctx, key, objects.GetOptions{Lean: isLean})
 		return r, err
 	})
 	if errors.Is(err, wire.ErrNotFound) && wire.AsError(err).Field == "" {

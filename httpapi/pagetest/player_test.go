@@ -51,7 +51,7 @@ func checkSegmentsOfARecording(n *node, b *browser) {
 		n.check(err)
 		length := segment.To.Sub(segment.From)
 		segment.From, segment.To, segment.Rotate = at, at.Add(length), &rotate
-		n.check(recording.Put(n.t.Context(), store, "yard", &segment, strings.NewReader(data), 0))
+		n.check(recording.Put(n.t.Context(), store, "yard", &segment, strings.NewReader(data), 0, time.Time{}))
 
 		results[at.Format("04-05.000.ts")] = fmt.Sprintf(`{"time": %q, "meta": {"boxes": [{"box": [10, 20, 110, 120], "label": "fox"}]}}`,
 			at.Add(2*time.Second).Format(time.RFC3339))

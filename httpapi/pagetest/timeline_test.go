@@ -117,7 +117,7 @@ func (n *node) storeSidewaysVideo(source wire.SourceID, at time.Time) {
 	n.check(err)
 
 	segment.Rotate = new(90)
-	n.check(recording.Put(n.t.Context(), store, source, &segment, bytes.NewReader(data), time.Hour))
+	n.check(recording.Put(n.t.Context(), store, source, &segment, bytes.NewReader(data), time.Hour, time.Time{}))
 }
 
 func TestRecordOnAStageRecordsItsResults(t *testing.T) {

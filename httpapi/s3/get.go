@@ -2,7 +2,6 @@ package s3
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -52,8 +51,8 @@ func (c *call) getObject() error {
 		return err
 	}
 	var reader *objects.Reader // nil if the range is outside the object
-	release, err := c.cfg.Memory.Download(c.ctx, func(ctx context.Context) (_ *objects.Reader, err error) {
-		reader, err = c.store.Get(ctx, c.key, objects.GetOptions{Range: part})
+	release, err := c.cfg.Memory.Download(c.ctx, func(isLean bool) (_ *objects.Reader, err error) {
+		reader, err = c.store.Get(c.ctx, c.key, objects.GetOptions{Range: part, Lean: isLean})
 		return reader, err
 	})
 	if err != nil && !errors.Is(err, wire.ErrRange) {

@@ -11,7 +11,6 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/web/traffic"
-	"github.com/framedb/framedb/internal/lib/leanread"
 	"github.com/framedb/framedb/internal/persistent/s3client"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -54,21 +53,18 @@ func UploadMemory(v *state.View, into wire.FrameDBID, length int64) int64 {
 
 // Download calls open and reserves what its reader buffers. If that is not available, it
 // closes the reader, waits and calls open again. open may return a nil reader. After a
-// success, the caller must call done, which closes the reader. While memory is scarce, the context
-// that open gets makes the reader lean.
+// success, the caller must call done, which closes the reader. While memory is scarce, open
+// is asked for a lean reader.
 //
 // Errors: ErrOverloaded, and those of open.
-func (b *Budget) Download(ctx context.Context, open func(context.Context) (*objects.Reader, error)) (done func(), err error) {
+func (b *Budget) Download(ctx context.Context, open func(isLean bool) (*objects.Reader, error)) (done func(), err error) {
 	for need := int64(LeastMemory); ; {
 		reserved, err := b.Wait(ctx, need)
 		if err != nil {
 			return nil, err
 		}
-		readCtx, scarce := ctx, b.Left() < leanBelow
-		if scarce {
-			readCtx = leanread.With(ctx)
-		}
-		r, err := open(readCtx)
+		scarce := b.Left() < leanBelow
+		r, err := open(scarce)
 		if err != nil || r == nil {
 			reserved.Release()
 			return func() {}, err
@@ -78,7 +74,8 @@ func (b *Budget) Download(ctx context.Context, open func(context.Context) (*obje
 			reserved.Release()
 		}
 		need = r.Buffered()
-		if !scarce && leanread.Applies(leanread.With(ctx), r.Info().Size) && b.Left() < leanBelow {
+		canBeLean := objects.GetOptions{Lean: true}.IsLeanFor(r.Info().Size)
+		if !scarce && canBeLean && b.Left() < leanBelow {
 			need = LeastMemory // others have opened theirs meanwhile, so open it again as a lean one
 		} else if reserved.Resize(need) == nil {
 			return done, nil

@@ -19,7 +19,6 @@ import (
 	"github.com/framedb/framedb/actors/task"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/cameras/recording"
-	"github.com/framedb/framedb/internal/lib/clocks"
 	"github.com/framedb/framedb/internal/lib/freespace"
 	"github.com/framedb/framedb/internal/lib/retry"
 )
@@ -240,10 +239,11 @@ func (r *Recorder) upload(ctx context.Context, s *segment, to destination) error
 		content.Rotate = s.folder.Rotate
 	}
 	// With a deadline, the store would wait that long for a database that is down.
-	ctx, cancel := context.WithCancel(clocks.WithPresent(ctx, r.cfg.Clocks.Present()))
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer time.AfterFunc(uploadTimeout, cancel).Stop()
-	if err := recording.Put(ctx, r.cfg.Store(to.target.ID), s.folder.Source, &content, data, ttl); errors.Is(err, context.Canceled) {
+	err = recording.Put(ctx, r.cfg.Store(to.target.ID), s.folder.Source, &content, data, ttl, r.cfg.Clocks.Present())
+	if errors.Is(err, context.Canceled) {
 		return fmt.Errorf("the database has not answered for %v", uploadTimeout)
 	} else if err != nil {
 		return err

@@ -27,7 +27,7 @@ func TestFreeDeletesNoMoreThanItNeedsUnderAFastClock(t *testing.T) {
 	must(right.Instance.Store.Put(t.Context(), "other", strings.NewReader("data"), objects.PutOptions{TTL: time.Hour}))(t)
 	for i := range 4 {
 		s := Segment{Period: period(float64(10*i), float64(10*i+10)), Kind: wire.RecordedFrames, Bytes: 4, Frames: 50}
-		if err := Put(t.Context(), right.Instance.Store, "gate", &s, bytes.NewReader([]byte("data")), time.Duration(2+i)*time.Hour); err != nil {
+		if err := Put(t.Context(), right.Instance.Store, "gate", &s, bytes.NewReader([]byte("data")), time.Duration(2+i)*time.Hour, time.Time{}); err != nil {
 			t.Fatal(err)
 		}
 	}

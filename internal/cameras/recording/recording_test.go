@@ -78,7 +78,7 @@ func newArchive(t *testing.T, server *mysqltest.Server) *archive {
 
 func (a *archive) put(s Segment, data []byte) {
 	a.Helper()
-	if err := Put(a.Context(), a.Instance.Store, "gate", &s, bytes.NewReader(data), time.Hour); err != nil {
+	if err := Put(a.Context(), a.Instance.Store, "gate", &s, bytes.NewReader(data), time.Hour, time.Time{}); err != nil {
 		a.Fatal(err)
 	}
 }

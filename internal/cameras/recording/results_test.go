@@ -34,7 +34,7 @@ func putResults(t testing.TB, store *objects.Store, second float64, afterLoss bo
 		return err
 	}
 	s.AfterLoss = afterLoss
-	return Put(t.Context(), store, stageSource, &s, bytes.NewReader(content), time.Hour)
+	return Put(t.Context(), store, stageSource, &s, bytes.NewReader(content), time.Hour, time.Time{})
 }
 
 func TestResultsTellNobodyFromNoStage(t *testing.T) {

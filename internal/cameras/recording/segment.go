@@ -94,8 +94,15 @@ func metadataOf(s *Segment) map[string]string {
 // Put stores the first s.Bytes bytes of data as a segment that expires after ttl. It never
 // replaces another segment with the same start: it takes the key of the next free
 // millisecond. Storing the same segment again changes nothing.
-func Put(ctx context.Context, store *objects.Store, source wire.SourceID, s *Segment, data io.ReaderAt, ttl time.Duration) error {
-	opts := objects.PutOptions{Size: &s.Bytes, ContentType: contentType(s.Kind), User: metadataOf(s), TTL: ttl, Condition: objects.Condition{IfAbsent: true}}
+// present is that of objects.PutOptions, and may be zero.
+func Put(
+	ctx context.Context, store *objects.Store, source wire.SourceID, s *Segment, data io.ReaderAt,
+	ttl time.Duration, present time.Time,
+) error {
+	opts := objects.PutOptions{
+		Size: &s.Bytes, ContentType: contentType(s.Kind), User: metadataOf(s),
+		TTL: ttl, Present: present, Condition: objects.Condition{IfAbsent: true},
+	}
 	for at := s.From; ; at = at.Add(time.Millisecond) {
 		key := objects.Key(recorded.KeyAt(source, at) + recorded.Extension(s.Kind))
 		_, err := store.Put(ctx, key, io.NewSectionReader(data, 0, s.Bytes), opts)

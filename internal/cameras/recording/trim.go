@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/internal/lib/clocks"
 	"github.com/framedb/framedb/internal/persistent/recorded"
 )
 
@@ -45,7 +44,7 @@ func Trim(ctx context.Context, in Instance, limit int64) (Trimmed, error) {
 // keeps the newest one. It begins with the expired segments, which no listing shows, and which
 // stay while the database's clock is in doubt.
 func Free(ctx context.Context, in Instance, bytes int64) (Trimmed, error) {
-	expired := clocks.Room{Prefix: recorded.Folder, Bytes: bytes}
+	expired := objects.SweepRoom{Prefix: recorded.Folder, Bytes: bytes}
 	err := in.sweep(ctx, &expired)
 
 	var done Trimmed
@@ -73,10 +72,11 @@ func (in Instance) freeListed(ctx context.Context, bytes int64) (Trimmed, error)
 }
 
 // sweep deletes nothing by its age, except for room. The instance's owner does that, because it follows the clock.
-func (in Instance) sweep(ctx context.Context, room *clocks.Room) error {
+func (in Instance) sweep(ctx context.Context, room *objects.SweepRoom) error {
 	ages := objects.DefaultSweepAges()
 	ages.Quick = true
-	_, err := in.Store.Sweep(clocks.WithLimit(ctx, clocks.Limit{Room: room}), ages)
+	ages.Limit = &objects.SweepLimit{Room: room}
+	_, err := in.Store.Sweep(ctx, ages)
 	return err
 }
 

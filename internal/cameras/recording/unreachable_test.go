@@ -30,7 +30,7 @@ func TestFindLeavesOutABucketWithoutItsFiles(t *testing.T) {
 
 	put := func(store *objects.Store, from float64, size int) {
 		s := Segment{Period: period(from, from+10), Kind: wire.RecordedFrames, Frames: 10, Bytes: int64(size)}
-		must(0, Put(t.Context(), store, "gate", &s, bytes.NewReader(make([]byte, size)), time.Hour))(t)
+		must(0, Put(t.Context(), store, "gate", &s, bytes.NewReader(make([]byte, size)), time.Hour, time.Time{}))(t)
 	}
 	put(alive.Store, 0, bodies.MaxInline+1)
 	put(dead.Store, 10, 1)

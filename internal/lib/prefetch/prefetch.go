@@ -1,10 +1,9 @@
-// Package prefetch lets the agent ask a listing for the bytes of its small objects too. The
-// backend reads them in one round trip, where a get of each would take one for every object.
+// Package prefetch serves objects.ListOptions.Prefetch for the backends. A backend reads the small objects of a
+// page in one round trip, where a get of each would take one for every object.
 package prefetch
 
 import (
 	"bytes"
-	"context"
 
 	"github.com/framedb/framedb/client/objects"
 )
@@ -12,32 +11,17 @@ import (
 const (
 	// MaxObject is the size of the largest object that is prefetched.
 	MaxObject = 128 << 10
-	// MaxBytes bounds the bytes of a Batch.
+	// MaxBytes bounds the bytes that one listing reads.
 	MaxBytes = 2 << 20
 )
-
-// Batch receives the bytes for one call of Store.ListSorted, or of Store.List on a database. It is not safe for concurrent use.
-type Batch struct {
-	// Data has the objects whose bytes match the listed size and checksum. The caller gets each other
-	// object by itself, and so learns whether it is large, foreign, linked, damaged, replaced or deleted.
-	Data map[objects.Key][]byte
-	// Left counts the objects at the end of the page that were not considered, because the batch was full.
-	Left int
-}
-
-type key struct{}
-
-// With returns a context that makes a sorted listing fill the batch.
-func With(ctx context.Context, b *Batch) context.Context { return context.WithValue(ctx, key{}, b) }
 
 // Read reads what is stored under the keys of some objects, and calls found for each. It may leave out
 // those that have another size now. found does not keep data.
 type Read func(small []objects.Info, found func(key objects.Key, data []byte)) error
 
-// Fill fills the batch of ctx, if there is one, for a page of a listing.
-func Fill(ctx context.Context, page []objects.Info, read Read) error {
-	b, wanted := ctx.Value(key{}).(*Batch)
-	if !wanted {
+// Fill fills b, unless it is nil, for a page of a listing.
+func Fill(b *objects.Prefetched, page []objects.Info, read Read) error {
+	if b == nil {
 		return nil
 	}
 

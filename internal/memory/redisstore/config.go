@@ -69,13 +69,7 @@ type Backend struct {
 	previousBuffer atomic.Int64
 }
 
-var (
-	_ objects.Backend     = (*Backend)(nil)
-	_ objects.Sorter      = (*Backend)(nil)
-	_ objects.Replicator  = (*Backend)(nil)
-	_ objects.Hider       = (*Backend)(nil)
-	_ objects.RangeOpener = (*Backend)(nil)
-)
+var _ objects.Backend = (*Backend)(nil)
 
 // New makes the backend; it does not dial. It panics when PartSize is not a
 // multiple of BlockSize.

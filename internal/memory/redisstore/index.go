@@ -21,7 +21,7 @@ func (b *Backend) ListSorted(ctx context.Context, opts objects.ListOptions) (obj
 		return page, err
 	})
 
-	b.prefetch(ctx, page.Objects)
+	b.prefetch(ctx, opts.Prefetch, page.Objects)
 	return page, err
 }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/lib/buffers"
-	"github.com/framedb/framedb/internal/lib/leanread"
 )
 
 // object is an open object that is read block by block. Of a block that the section covers
@@ -22,6 +21,8 @@ type object struct {
 	off  int64
 	end  int64
 	held time.Time
+	// isLean limits what is kept between two calls to objects.LeanBytes.
+	isLean bool
 	// retired is set once a single-key object was replaced or deleted, and its value has moved
 	// to a part. See holdScript.
 	retired bool
@@ -33,8 +34,8 @@ type object struct {
 	dataAt int64  // their offset in the object
 }
 
-func (b *Backend) object(m *meta) *object {
-	return &object{b: b, meta: m, end: m.info.Size, held: time.Now()}
+func (b *Backend) object(m *meta, opts objects.GetOptions) *object {
+	return &object{b: b, meta: m, end: m.info.Size, held: time.Now(), isLean: opts.IsLeanFor(m.info.Size)}
 }
 
 // start loads the first bytes of a range, and holds the version if more loads will follow.
@@ -45,7 +46,7 @@ func (o *object) start(ctx context.Context, r objects.Range) (bool, error) {
 		return o.meta.parts > 0, nil // nothing verifies that a value is not foreign
 	}
 	o.Section(off, n)
-	if off/BlockSize != (o.end-1)/BlockSize || o.isLean(ctx) && n > leanread.Bytes-sliceSize {
+	if off/BlockSize != (o.end-1)/BlockSize || o.isLean && n > objects.LeanBytes-sliceSize {
 		if visible, err := o.b.hold(ctx, o.meta, off); !visible || err != nil {
 			return false, err
 		}
@@ -65,8 +66,6 @@ func (o *object) Checked() bool {
 }
 
 func (o *object) Section(off, n int64) { o.off, o.end = off, off+n }
-
-func (o *object) isLean(ctx context.Context) bool { return leanread.Applies(ctx, o.meta.info.Size) }
 
 // buffered reports whether the next byte is in data.
 func (o *object) buffered() bool { return o.dataAt <= o.off && o.off < o.dataAt+int64(len(o.data)) }
@@ -88,11 +87,11 @@ func (o *object) Next(ctx context.Context) ([]byte, error) {
 		}
 	}
 	next := o.data[o.off-o.dataAt : min(o.end-o.dataAt, int64(len(o.data)))]
-	if o.isLean(ctx) {
-		next = next[:min(len(next), leanread.Bytes)]
+	if o.isLean {
+		next = next[:min(len(next), objects.LeanBytes)]
 	}
 	o.off += int64(len(next))
-	if len(o.buf.Bytes) > 2*len(next)+1<<20 || o.isLean(ctx) && len(o.buf.Bytes) >= 2*leanread.Bytes { // a slow reader of a short range must not hold a block
+	if len(o.buf.Bytes) > 2*len(next)+1<<20 || o.isLean && len(o.buf.Bytes) >= 2*objects.LeanBytes { // a slow reader of a short range must not hold a block
 		small := o.b.bufs.Get(len(next))
 		next = append(small.Bytes[:0], next...)
 		o.b.bufs.Put(o.buf)
@@ -105,7 +104,7 @@ func (o *object) Next(ctx context.Context) ([]byte, error) {
 func (o *object) load(ctx context.Context) (bool, error) {
 	o.data = nil
 	for tries := 0; tries < rereads; {
-		from, to, sliced := o.span(ctx)
+		from, to, sliced := o.span()
 		got, err := o.fetch(ctx, from, to, sliced)
 		if err != nil {
 			return false, err
@@ -134,7 +133,7 @@ func (o *object) load(ctx context.Context) (bool, error) {
 }
 
 // span returns the bytes to fetch next: a block, or the slices of it that the section needs.
-func (o *object) span(ctx context.Context) (from, to int64, sliced bool) {
+func (o *object) span() (from, to int64, sliced bool) {
 	start := o.off / BlockSize * BlockSize
 	end := min(start+BlockSize, o.meta.info.Size)
 	if o.unsliced {
@@ -142,8 +141,8 @@ func (o *object) span(ctx context.Context) (from, to int64, sliced bool) {
 	}
 	from = o.off / sliceSize * sliceSize
 	to = min((o.end+sliceSize-1)/sliceSize*sliceSize, end)
-	if o.isLean(ctx) {
-		to = min(to, from+leanread.Bytes)
+	if o.isLean {
+		to = min(to, from+objects.LeanBytes)
 	}
 	return from, to, to-from < end-start
 }

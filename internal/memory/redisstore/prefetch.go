@@ -9,10 +9,10 @@ import (
 	"github.com/framedb/framedb/internal/lib/prefetch"
 )
 
-// prefetch reads the values of a page's small objects, if ctx asks for them. It reports no error, because
+// prefetch reads the values of a page's small objects, unless into is nil. It reports no error, because
 // the caller gets each missing object by itself.
-func (b *Backend) prefetch(ctx context.Context, page []objects.Info) {
-	_ = prefetch.Fill(ctx, page, func(small []objects.Info, found func(objects.Key, []byte)) error {
+func (b *Backend) prefetch(ctx context.Context, into *objects.Prefetched, page []objects.Info) {
+	_ = prefetch.Fill(into, page, func(small []objects.Info, found func(objects.Key, []byte)) error {
 		return b.read(ctx, func(ctx context.Context, rdb *redis.Client) error {
 			return b.readSmallValues(ctx, rdb, small, found)
 		})

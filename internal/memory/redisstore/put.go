@@ -196,7 +196,7 @@ func (b *Backend) conditional(ctx context.Context, key objects.Key, c objects.Co
 		case answer[1] != "foreign" || len(c.IfMatch) == 0:
 			return refused(c, answer[1])
 		}
-		obj, err := b.Open(ctx, key)
+		obj, err := b.Open(ctx, key, objects.GetOptions{})
 		if errors.Is(err, wire.ErrNotFound) {
 			continue
 		}
@@ -259,13 +259,14 @@ func (u *upload) abandon(ctx context.Context) {
 	}
 }
 
-// Delete atomically removes an object's value, metadata and parts.
-func (b *Backend) Delete(ctx context.Context, key objects.Key, c objects.Condition) error {
-	return b.DeleteWith(ctx, key, objects.DeleteOptions{Condition: c})
-}
+// CanWaitForReplicas is true.
+func (b *Backend) CanWaitForReplicas() bool { return true }
 
-// DeleteWith is like Delete, with a choice of the replicas to wait for.
-func (b *Backend) DeleteWith(ctx context.Context, key objects.Key, opts objects.DeleteOptions) error {
+// DeleteBatch leaves all keys to Delete.
+func (b *Backend) DeleteBatch(context.Context, []objects.Key) map[objects.Key]error { return nil }
+
+// Delete atomically removes an object's value, metadata and parts.
+func (b *Backend) Delete(ctx context.Context, key objects.Key, opts objects.DeleteOptions) error {
 	if err := checkKey(key); err != nil {
 		return err
 	}

@@ -152,12 +152,25 @@ func (f *peekResult) claimed() bool { return f.kind != "none" && f.meta != nil &
 // rereads limits the repeated reads after a checksum mismatch.
 const rereads = 2
 
-// Open reads the metadata and the first block together. It rereads a value that does not
-// match its metadata; two equal reads rule out damage in transit.
-func (b *Backend) Open(ctx context.Context, key objects.Key) (objects.Object, error) {
+// Open reads the first bytes of the object or of its range.
+func (b *Backend) Open(ctx context.Context, key objects.Key, opts objects.GetOptions) (objects.Object, error) {
 	if err := checkKey(key); err != nil {
 		return nil, err
 	}
+	if opts.Range != nil {
+		return b.openRange(ctx, key, opts)
+	}
+	return b.openWhole(ctx, key, opts)
+}
+
+// GetBatch leaves all keys to Open.
+func (b *Backend) GetBatch(context.Context, []objects.Key, int64) map[objects.Key]objects.Content {
+	return nil
+}
+
+// openWhole reads the metadata and the first block together. It rereads a value that does not
+// match its metadata; two equal reads rule out damage in transit.
+func (b *Backend) openWhole(ctx context.Context, key objects.Key, opts objects.GetOptions) (objects.Object, error) {
 	var last objects.Sum
 	for try := 0; ; try++ {
 		f, err := b.peekAndHold(ctx, key)
@@ -169,7 +182,7 @@ func (b *Backend) Open(ctx context.Context, key objects.Key) (objects.Object, er
 			valid, err = b.fresh(ctx, f.meta)
 		}
 		if valid {
-			o := b.object(f.meta)
+			o := b.object(f.meta, opts)
 			o.buf, o.data = f.buf, f.first
 			return o, nil
 		}
@@ -182,11 +195,11 @@ func (b *Backend) Open(ctx context.Context, key objects.Key) (objects.Object, er
 			if err := b.checkParts(ctx, f.meta); err != nil {
 				return nil, err
 			}
-			return b.object(f.meta), nil
+			return b.object(f.meta, opts), nil
 		case f.kind == "none":
 			return nil, notFound(key)
 		case !f.claimed(), try > 0 && sum == last && !b.cfg.Exclusive:
-			return b.foreignChecksum(ctx, key, f.size)
+			return b.foreignChecksum(ctx, key, f.size, opts)
 		case try == rereads:
 			return nil, damaged(key)
 		}
@@ -194,12 +207,9 @@ func (b *Backend) Open(ctx context.Context, key objects.Key) (objects.Object, er
 	}
 }
 
-// OpenRange reads the metadata, and then only the slices at the start of the range. If
-// they do not match, it leaves the key to Open.
-func (b *Backend) OpenRange(ctx context.Context, key objects.Key, r objects.Range) (objects.Object, error) {
-	if err := checkKey(key); err != nil {
-		return nil, err
-	}
+// openRange reads the metadata, and then only the slices at the start of the range. If
+// they do not match, it leaves the key to openWhole.
+func (b *Backend) openRange(ctx context.Context, key objects.Key, opts objects.GetOptions) (objects.Object, error) {
 	f, err := b.peekMeta(ctx, key)
 	if err != nil {
 		return nil, err
@@ -210,8 +220,8 @@ func (b *Backend) OpenRange(ctx context.Context, key objects.Key, r objects.Rang
 		}
 	}
 	if f.inParts() || f.claimed() && f.meta.info.Size == f.size {
-		o := b.object(f.meta)
-		opened, err := o.start(ctx, r)
+		o := b.object(f.meta, opts)
+		opened, err := o.start(ctx, *opts.Range)
 		if opened && err == nil {
 			return o, nil
 		}
@@ -220,7 +230,7 @@ func (b *Backend) OpenRange(ctx context.Context, key objects.Key, r objects.Rang
 			return nil, err
 		}
 	}
-	return b.Open(ctx, key)
+	return b.openWhole(ctx, key, opts)
 }
 
 func damaged(key objects.Key) error {
@@ -288,7 +298,7 @@ func (b *Backend) Stat(ctx context.Context, key objects.Key) (objects.Info, erro
 	case state != "foreign" && m != nil && m.version == version:
 		return m.info, nil
 	}
-	obj, err := b.Open(ctx, key)
+	obj, err := b.Open(ctx, key, objects.GetOptions{})
 	if err != nil {
 		return objects.Info{}, err
 	}
@@ -297,8 +307,10 @@ func (b *Backend) Stat(ctx context.Context, key objects.Key) (objects.Info, erro
 
 // foreignChecksum computes the checksum of a value that another program wrote, block
 // by block. Reading it later will end in ErrCorrupt if it changes meanwhile.
-func (b *Backend) foreignChecksum(ctx context.Context, key objects.Key, size int64) (objects.Object, error) {
-	o := b.object(&meta{info: objects.Info{Key: key, Size: size, Foreign: true}})
+func (b *Backend) foreignChecksum(
+	ctx context.Context, key objects.Key, size int64, opts objects.GetOptions,
+) (objects.Object, error) {
+	o := b.object(&meta{info: objects.Info{Key: key, Size: size, Foreign: true}}, opts)
 	h := xxh3.New128()
 	for {
 		block, err := o.Next(ctx)

@@ -47,7 +47,7 @@ func newSizedObjects(t *testing.T) sizedObjects {
 func (s sizedObjects) read(t *testing.T, key objects.Key) (trips, buffer int) {
 	t.Helper()
 	s.master.trips = 0
-	o, err := s.Open(t.Context(), key)
+	o, err := s.Open(t.Context(), key, objects.GetOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,7 +94,7 @@ func TestOnlyLargeGetsWaitForOtherLargeGets(t *testing.T) {
 	defer cancel()
 	s.master.rdb.AddHook(afterPipeline(cancel))
 	s.master.trips = 0
-	if _, err := s.Open(ctx, "large"); !errors.Is(err, context.Canceled) || s.master.trips != 1 {
+	if _, err := s.Open(ctx, "large", objects.GetOptions{}); !errors.Is(err, context.Canceled) || s.master.trips != 1 {
 		t.Errorf("got %v after %d round trips, want the get to wait after one until it is canceled", err, s.master.trips)
 	}
 

@@ -14,7 +14,6 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/lib/leanread"
 	"github.com/framedb/framedb/internal/memory/redisstore"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/internal/test/testkit/proctest"
@@ -81,7 +80,7 @@ func TestLeanReaderKeepsReplacedVersion(t *testing.T) {
 		if _, err := store.Put(t.Context(), "o", bytes.NewReader(data), objects.PutOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		r, err := store.Get(leanread.With(t.Context()), "o", objects.GetOptions{Range: part})
+		r, err := store.Get(t.Context(), "o", objects.GetOptions{Range: part, Lean: true})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -228,7 +227,7 @@ func TestReaderKeepsVersionAcrossHandover(t *testing.T) {
 		}
 		return rdb
 	})})
-	o, err := reader.Open(t.Context(), "o")
+	o, err := reader.Open(t.Context(), "o", objects.GetOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}

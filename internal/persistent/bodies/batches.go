@@ -26,7 +26,7 @@ type Batches interface {
 	//
 	// Errors: those of Put. ErrPrecondition means that the key has another version.
 	Swap(ctx context.Context, key objects.Key, r io.Reader, opts SwapOptions) (objects.Info, error)
-	// DeleteVersions is like objects.BatchDeleter.DeleteBatch. A key that has another version gets ErrPrecondition.
+	// DeleteVersions is like objects.Backend.DeleteBatch. A key that has another version gets ErrPrecondition.
 	DeleteVersions(ctx context.Context, versions map[objects.Key]Name) map[objects.Key]error
 	Swapper
 }

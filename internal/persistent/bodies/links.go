@@ -8,15 +8,8 @@ import (
 	"github.com/framedb/framedb/client/objects"
 )
 
-// Database is what the backend of a bucket implements.
-type Database interface {
-	objects.Backend
-	objects.Sorter
-	objects.Hider
-}
-
 // Overlay adds a bucket's linked files to the objects of its database.
-type Overlay func(Database, Catalog) (Database, Catalog)
+type Overlay func(objects.Backend, Catalog) (objects.Backend, Catalog)
 
 // LinkID names a link within its bucket. It is the link's create index.
 type LinkID uint64

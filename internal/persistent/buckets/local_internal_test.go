@@ -34,7 +34,7 @@ func (s *slowInstance) Stat(_ context.Context, key objects.Key) (objects.Info, e
 	return objects.Info{Key: key, Size: int64(len(s.data)), Sum: objects.SumOf(s.data)}, nil
 }
 
-func (s *slowInstance) Open(ctx context.Context, key objects.Key) (objects.Object, error) {
+func (s *slowInstance) Open(ctx context.Context, key objects.Key, opts objects.GetOptions) (objects.Object, error) {
 	s.opens.Add(1)
 	select {
 	case <-s.released:

@@ -16,9 +16,9 @@ import (
 
 // Overlay returns what adds the links of a bucket to its database. It looks the links up at each call.
 func (s *Service) Overlay(bucket wire.FrameDBID) bodies.Overlay {
-	return func(db bodies.Database, stored bodies.Catalog) (bodies.Database, bodies.Catalog) {
+	return func(db objects.Backend, stored bodies.Catalog) (objects.Backend, bodies.Catalog) {
 		c := catalog{Catalog: stored, service: s, bucket: bucket}
-		return database{Database: db, catalog: c}, c
+		return database{Backend: db, catalog: c}, c
 	}
 }
 
@@ -29,35 +29,28 @@ func errReadOnly(l *link, key objects.Key) error {
 
 // database sends the keys of links to their origins.
 type database struct {
-	bodies.Database
+	objects.Backend
 	catalog catalog
 }
-
-var _ objects.RangeOpener = database{}
 
 func (d database) Put(ctx context.Context, key objects.Key, src *objects.Source, opts objects.PutOptions) (objects.Info, error) {
 	if l := d.catalog.linkOf(key); l != nil {
 		return objects.Info{}, errReadOnly(l, key)
 	}
-	return d.Database.Put(ctx, key, src, opts)
+	return d.Backend.Put(ctx, key, src, opts)
 }
 
-func (d database) Delete(ctx context.Context, key objects.Key, cond objects.Condition) error {
+func (d database) Delete(ctx context.Context, key objects.Key, opts objects.DeleteOptions) error {
 	if l := d.catalog.linkOf(key); l != nil {
 		return errReadOnly(l, key)
 	}
-	return d.Database.Delete(ctx, key, cond)
+	return d.Backend.Delete(ctx, key, opts)
 }
 
 // DeleteBatch leaves the keys of links to Delete, which refuses them.
 func (d database) DeleteBatch(ctx context.Context, keys []objects.Key) map[objects.Key]error {
-	deleter, ok := d.Database.(objects.BatchDeleter)
-	if !ok {
-		return nil
-	}
-
 	isLinked := func(key objects.Key) bool { return d.catalog.linkOf(key) != nil }
-	return deleter.DeleteBatch(ctx, slices.DeleteFunc(slices.Clone(keys), isLinked))
+	return d.Backend.DeleteBatch(ctx, slices.DeleteFunc(slices.Clone(keys), isLinked))
 }
 
 func (d database) Stat(ctx context.Context, key objects.Key) (objects.Info, error) {
@@ -65,13 +58,13 @@ func (d database) Stat(ctx context.Context, key objects.Key) (objects.Info, erro
 		stat, err := l.find(ctx, key)
 		return stat.Info, err
 	}
-	return d.Database.Stat(ctx, key)
+	return d.Backend.Stat(ctx, key)
 }
 
-func (d database) Open(ctx context.Context, key objects.Key) (objects.Object, error) {
+func (d database) Open(ctx context.Context, key objects.Key, opts objects.GetOptions) (objects.Object, error) {
 	l := d.catalog.linkOf(key)
 	if l == nil {
-		return d.Database.Open(ctx, key)
+		return d.Backend.Open(ctx, key, opts)
 	}
 
 	info, err := l.find(ctx, key)
@@ -81,28 +74,21 @@ func (d database) Open(ctx context.Context, key objects.Key) (objects.Object, er
 	return l.objectOf(info), nil
 }
 
-func (d database) OpenRange(ctx context.Context, key objects.Key, r objects.Range) (objects.Object, error) {
-	if opener, ok := d.Database.(objects.RangeOpener); ok && d.catalog.linkOf(key) == nil {
-		return opener.OpenRange(ctx, key, r)
-	}
-	return d.Open(ctx, key)
-}
-
 func (d database) List(ctx context.Context, opts objects.ListOptions) (objects.Page, error) {
 	if !d.catalog.service.Has(d.catalog.bucket, opts.Prefix) {
-		return d.Database.List(ctx, opts)
+		return d.Backend.List(ctx, opts)
 	}
 	return d.listWithRows(ctx, opts)
 }
 
 func (d database) ListSorted(ctx context.Context, opts objects.ListOptions) (objects.Page, error) {
 	if !d.catalog.service.Has(d.catalog.bucket, opts.Prefix) {
-		return d.Database.ListSorted(ctx, opts)
+		return d.Backend.ListSorted(ctx, opts)
 	}
 	return d.listWithRows(ctx, opts)
 }
 
-// listWithRows also reads the rows of the small objects, if ctx asks for them.
+// listWithRows also reads the rows of the small objects, if opts asks for them.
 func (d database) listWithRows(ctx context.Context, opts objects.ListOptions) (objects.Page, error) {
 	page, err := bodies.Walk(ctx, opts, d.catalog)
 	if err != nil {
@@ -110,7 +96,7 @@ func (d database) listWithRows(ctx context.Context, opts objects.ListOptions) (o
 	}
 
 	// After an error, the caller gets each object by itself.
-	_ = prefetch.Fill(ctx, page.Objects, func(small []objects.Info, found func(objects.Key, []byte)) error {
+	_ = prefetch.Fill(opts.Prefetch, page.Objects, func(small []objects.Info, found func(objects.Key, []byte)) error {
 		keys := make([]objects.Key, len(small))
 		for i, info := range small {
 			keys[i] = info.Key

@@ -113,4 +113,6 @@ type oneObject struct {
 	object objects.Object
 }
 
-func (b oneObject) Open(context.Context, objects.Key) (objects.Object, error) { return b.object, nil }
+func (b oneObject) Open(context.Context, objects.Key, objects.GetOptions) (objects.Object, error) {
+	return b.object, nil
+}

@@ -25,20 +25,25 @@ var errReplaced = wire.Errorf(wire.CodeConflict, "the object was replaced or del
 // maxLookups limits how often a key is looked up whose bodies are swept before they can be opened.
 const maxLookups = 8
 
-// openRange opens an object. It opens a body at once, so that the reader keeps its version. r may be nil.
-func (b *Backend) openRange(ctx context.Context, key objects.Key, r *objects.Range) (objects.Object, error) {
+// Open reads a row completely, and begins to read any other object. It opens a body at once, so that the
+// reader keeps its version.
+func (b *Backend) Open(ctx context.Context, key objects.Key, opts objects.GetOptions) (objects.Object, error) {
 	for lookups := 1; ; lookups++ {
 		obj, err := b.lookUp(ctx, key)
+		if parts, hasParts := obj.(*partsObject); hasParts {
+			parts.isLean = opts.IsLeanFor(parts.meta.size)
+		}
+
 		body, isBody := obj.(*bodyObject)
 		if !isBody {
 			return obj, err
 		}
 
-		if r == nil && body.offer(ctx) {
+		if opts.Range == nil && opts.Take != nil && body.offer(ctx, opts.Take) {
 			return body, nil
 		}
 
-		err = body.begin(ctx, r)
+		err = body.begin(ctx, opts.Range)
 		if err == nil {
 			return body, nil
 		}
@@ -86,15 +91,10 @@ func (o *bodyObject) blocks() (from, to int64) {
 	return o.off / size * size, min((o.end+size-1)/size*size, o.meta.size)
 }
 
-// offer reports whether the caller has opened the body itself; see bodies.Taker.
-func (o *bodyObject) offer(ctx context.Context) bool {
-	take := bodies.TakerOf(ctx)
-	if take == nil {
-		return false
-	}
-
+// offer reports whether the caller has opened the body itself; see objects.GetOptions.Take.
+func (o *bodyObject) offer(ctx context.Context, take func(objects.Body) bool) bool {
 	sums := func() ([]byte, error) { return o.loadSums(ctx) }
-	return take(bodies.Found{Name: bodies.Name(o.meta.version), Info: o.Info(), Sums: sums})
+	return take(objects.Body{Name: o.meta.version, Info: o.Info(), Sums: sums})
 }
 
 func (o *bodyObject) begin(ctx context.Context, r *objects.Range) error {

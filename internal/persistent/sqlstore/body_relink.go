@@ -7,7 +7,6 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/lib/clocks"
 	"github.com/framedb/framedb/internal/persistent/bodies"
 )
 
@@ -77,7 +76,7 @@ func (r relinker) linkAndCommit(ctx context.Context, u *upload) (objects.Info, e
 
 	m := meta{
 		size: r.current.Size, sum: r.current.Sum, contentType: u.opts.ContentType, user: u.opts.User,
-		swap: swap{old: version(r.current.Name)}, present: clocks.PresentOf(ctx), fixedExpiry: u.opts.Expires,
+		swap: swap{old: version(r.current.Name)}, present: u.opts.Present, fixedExpiry: u.opts.Expires,
 	}
 	u.describeBody(&m)
 

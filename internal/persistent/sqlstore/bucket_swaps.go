@@ -12,7 +12,6 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/lib/clocks"
 	"github.com/framedb/framedb/internal/persistent/bodies"
 )
 
@@ -82,8 +81,7 @@ func (b *Backend) rowsOfSwaps(ctx context.Context, swaps []bodies.SmallSwap) ([]
 			return nil, errNotTogether
 		}
 
-		m := &meta{version: newVersion(), swap: swapOf(s.SwapOptions), fixedExpiry: s.Expires}
-		m.present = clocks.PresentOf(ctx)
+		m := &meta{version: newVersion(), swap: swapOf(s.SwapOptions), present: s.Present, fixedExpiry: s.Expires}
 		rows[i] = &insertion{key: s.Key, data: s.Data, meta: m}
 		if _, err := objects.New(describer{row: rows[i]}).Put(ctx, s.Key, bytes.NewReader(s.Data), s.PutOptions); err != nil {
 			return nil, err
@@ -108,6 +106,8 @@ type describer struct {
 	objects.Backend
 	row *insertion
 }
+
+func (describer) CanWaitForReplicas() bool { return false }
 
 func (d describer) Put(_ context.Context, _ objects.Key, src *objects.Source, opts objects.PutOptions) (objects.Info, error) {
 	if _, err := io.Copy(io.Discard, src); err != nil {

@@ -33,7 +33,9 @@ func TestSweepDeletesByAgeOnlyUpToATrustedTime(t *testing.T) {
 	fast := open(t, fmt.Sprint(dsn, "&timestamp=", future.Unix()), sqlstore.Config{})
 	expect := func(b *sqlstore.Backend, trusts func(time.Time) bool, want objects.Swept) {
 		t.Helper()
-		got, err := b.Sweep(clocks.WithLimit(ctx, clocks.Limit{Trusts: trusts}), objects.DefaultSweepAges())
+		ages := objects.DefaultSweepAges()
+		ages.Limit = &objects.SweepLimit{Trusts: trusts}
+		got, err := b.Sweep(ctx, ages)
 		if got != want || err != nil {
 			t.Errorf("got %+v and %v, want %+v", got, err, want)
 		}
@@ -58,8 +60,8 @@ func TestPutOutlivesTheCorrectionOfASlowClock(t *testing.T) {
 	} {
 		// The second put replaces the first, which takes another way.
 		for _, text := range []string{"new", "replaced"} {
-			ctx := clocks.WithPresent(t.Context(), c.present)
-			info, err := slow.Put(ctx, objects.Key(name), strings.NewReader(text), objects.PutOptions{TTL: time.Hour})
+			opts := objects.PutOptions{TTL: time.Hour, Present: c.present}
+			info, err := slow.Put(t.Context(), objects.Key(name), strings.NewReader(text), opts)
 
 			if want := c.countsFrom.Add(time.Hour); err != nil || info.Expires.Sub(want).Abs() > clocks.Tolerance/4 {
 				t.Errorf("%s, %s: got the expiry %v and %v, want %v", name, text, info.Expires, err, want)

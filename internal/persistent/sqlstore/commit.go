@@ -210,8 +210,8 @@ func (h *lockedKey) foreignSum(ctx context.Context) (objects.Sum, error) {
 }
 
 // Delete removes an object's row, metadata and parts in one transaction.
-func (b *Backend) Delete(ctx context.Context, key objects.Key, cond objects.Condition) error {
-	return b.deleteOnFullDisk(ctx, func() error { return b.tryDelete(ctx, key, cond) })
+func (b *Backend) Delete(ctx context.Context, key objects.Key, opts objects.DeleteOptions) error {
+	return b.deleteOnFullDisk(ctx, func() error { return b.tryDelete(ctx, key, opts.Condition) })
 }
 
 func (b *Backend) tryDelete(ctx context.Context, key objects.Key, cond objects.Condition) error {

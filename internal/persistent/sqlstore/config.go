@@ -172,13 +172,7 @@ type server struct {
 	answerLimit time.Duration // answerTimeout, unless a test shortens it
 }
 
-var (
-	_ objects.Backend = (*Backend)(nil)
-	_ objects.Sorter  = (*Backend)(nil)
-	_ objects.Hider   = (*Backend)(nil)
-
-	_ objects.RangeOpener = (*Backend)(nil)
-)
+var _ objects.Backend = (*Backend)(nil)
 
 // Open connects, makes the tables that are missing, and reads the server's
 // limits.

@@ -15,9 +15,7 @@ import (
 // maxDeletedBytes bounds the rows of one deletion's transaction, because the server reads them for their checksums.
 const maxDeletedBytes = 32 << 20
 
-var _ objects.BatchDeleter = (*Backend)(nil)
-
-// DeleteBatch implements objects.BatchDeleter.
+// DeleteBatch implements objects.Backend.
 func (b *Backend) DeleteBatch(ctx context.Context, keys []objects.Key) map[objects.Key]error {
 	return b.deleteAll(ctx, keys, nil)
 }

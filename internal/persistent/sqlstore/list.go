@@ -19,7 +19,7 @@ func (b *Backend) List(ctx context.Context, opts objects.ListOptions) (objects.P
 	return b.listBy(ctx, opts, b.listBothTables)
 }
 
-// ListSorted implements objects.Sorter.
+// ListSorted implements objects.Backend.
 func (b *Backend) ListSorted(ctx context.Context, opts objects.ListOptions) (objects.Page, error) {
 	return b.listBy(ctx, opts, b.listBothTablesSorted)
 }
@@ -43,7 +43,7 @@ func (b *Backend) listBy(
 		page, err = bodies.Walk(ctx, opts, catalog{b})
 	}
 
-	b.prefetch(ctx, page.Objects)
+	b.prefetch(ctx, opts.Prefetch, page.Objects)
 	return page, err
 }
 

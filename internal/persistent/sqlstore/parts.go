@@ -9,7 +9,6 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/lib/buffers"
-	"github.com/framedb/framedb/internal/lib/leanread"
 )
 
 // partsObject reads an object's parts in batches, with read-ahead. It holds no connection
@@ -27,6 +26,7 @@ type partsObject struct {
 	ahead   []*load  // read-ahead loads, in order
 	next    int      // the first part not yet requested
 	perLoad int      // bytes
+	isLean  bool     // see objects.GetOptions.Lean
 }
 
 // load is a range of parts that one statement reads.
@@ -80,8 +80,8 @@ func (o *partsObject) load(ctx context.Context) error {
 	} else {
 		o.next = int(o.off / o.meta.chunkSize)
 		n := loads
-		if o.perLoad = loadBytes; leanread.Applies(ctx, o.meta.size) {
-			n, o.perLoad = 1, leanread.Bytes
+		if o.perLoad = loadBytes; o.isLean {
+			n, o.perLoad = 1, objects.LeanBytes
 		}
 		for range n {
 			o.begin(ctx, &load{})

@@ -9,10 +9,10 @@ import (
 	"github.com/framedb/framedb/internal/lib/prefetch"
 )
 
-// prefetch reads the rows of a page's small objects, if ctx asks for them. It reports no error, because
+// prefetch reads the rows of a page's small objects, unless into is nil. It reports no error, because
 // the caller gets each missing object by itself. That names the object if one row spoils the statement.
-func (b *Backend) prefetch(ctx context.Context, page []objects.Info) {
-	_ = prefetch.Fill(ctx, page, func(small []objects.Info, found func(objects.Key, []byte)) error {
+func (b *Backend) prefetch(ctx context.Context, into *objects.Prefetched, page []objects.Info) {
+	_ = prefetch.Fill(into, page, func(small []objects.Info, found func(objects.Key, []byte)) error {
 		for batch := range slices.Chunk(small, maxList) {
 			err := b.withRetries(ctx, "read", func(ctx context.Context) error { return b.readSmallRows(ctx, batch, found) })
 			if err != nil {

@@ -15,13 +15,12 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/lib/buffers"
-	"github.com/framedb/framedb/internal/lib/clocks"
 )
 
 // Put stores an object as one row if it fits. A larger object is written in batches of
 // parts, which a final commit makes visible. In a bucket it is written as a body.
 func (b *Backend) Put(ctx context.Context, key objects.Key, src *objects.Source, opts objects.PutOptions) (objects.Info, error) {
-	u := &upload{b: b, key: key, src: src, opts: opts, version: newVersion(), present: clocks.PresentOf(ctx)}
+	u := &upload{b: b, key: key, src: src, opts: opts, version: newVersion()}
 	defer func() { b.bufs.Put(u.pooled) }()
 	if b.bucket != nil {
 		return u.putInBucket(ctx)
@@ -44,6 +43,9 @@ func (b *Backend) Put(ctx context.Context, key objects.Key, src *objects.Source,
 	return info, err
 }
 
+// CanWaitForReplicas is false, because only a cluster has replicas.
+func (b *Backend) CanWaitForReplicas() bool { return false }
+
 // upload is the state of one Put.
 type upload struct {
 	b       *Backend
@@ -52,7 +54,6 @@ type upload struct {
 	opts    objects.PutOptions
 	version version
 	swap    swap
-	present time.Time // see clocks.WithPresent
 
 	pooled *buffers.Buffer // holds buf
 	buf    []byte          // bytes that were read and not stored yet, at most a batch
@@ -172,7 +173,7 @@ func (u *upload) putParts(ctx context.Context) (objects.Info, error) {
 func (u *upload) meta() meta {
 	return meta{
 		version: u.version, size: u.src.Size(), sum: u.src.Sum(),
-		contentType: u.opts.ContentType, user: u.opts.User, swap: u.swap, present: u.present, fixedExpiry: u.opts.Expires,
+		contentType: u.opts.ContentType, user: u.opts.User, swap: u.swap, present: u.opts.Present, fixedExpiry: u.opts.Expires,
 	}
 }
 

@@ -131,7 +131,7 @@ func (b *Backend) Stat(ctx context.Context, key objects.Key) (objects.Info, erro
 	case stateCutOff:
 		return objects.Info{}, b.noteDamage(ctx, key, f.meta.version, errCutOff(key, f.row.size, f.meta.size))
 	case stateForeign:
-		obj, err := b.Open(ctx, key)
+		obj, err := b.Open(ctx, key, objects.GetOptions{})
 		if err != nil {
 			return objects.Info{}, err
 		}
@@ -151,14 +151,9 @@ func errCutOff(key objects.Key, got, want int64) error {
 // rereads limits the repeated reads after a checksum mismatch.
 const rereads = 2
 
-// Open reads a row completely, and begins to read any other object.
-func (b *Backend) Open(ctx context.Context, key objects.Key) (objects.Object, error) {
-	return b.openRange(ctx, key, nil)
-}
-
-// OpenRange implements objects.RangeOpener.
-func (b *Backend) OpenRange(ctx context.Context, key objects.Key, r objects.Range) (objects.Object, error) {
-	return b.openRange(ctx, key, &r)
+// GetBatch leaves all keys to Open.
+func (b *Backend) GetBatch(context.Context, []objects.Key, int64) map[objects.Key]objects.Content {
+	return nil
 }
 
 func errChangedRow(key objects.Key) error {

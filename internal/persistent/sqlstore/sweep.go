@@ -31,8 +31,8 @@ type sweepRules struct {
 
 // rulesOf lets the agent judge the server's clock. A sweep without the agent's limit trusts that clock.
 func (b *Backend) rulesOf(ctx context.Context, ages objects.SweepAges) (sweepRules, error) {
-	limit, isLimited := clocks.LimitOf(ctx)
-	if !isLimited {
+	limit := ages.Limit
+	if limit == nil {
 		return sweepRules{ages, math.MaxInt64}, nil
 	}
 	if limit.Trusts == nil {
@@ -123,10 +123,13 @@ func (b *Backend) sweepExpired(ctx context.Context, rules sweepRules, s *objects
 	}
 }
 
-// sweepForRoom serves a clocks.Room. It deletes one object at a time, because the clock may be wrong.
-func (b *Backend) sweepForRoom(ctx context.Context, _ sweepRules, s *objects.Swept) error {
-	limit, _ := clocks.LimitOf(ctx)
-	for room := limit.Room; room != nil && room.Freed < room.Bytes; {
+// sweepForRoom serves an objects.SweepRoom. It deletes one object at a time, because the clock may be wrong.
+func (b *Backend) sweepForRoom(ctx context.Context, rules sweepRules, s *objects.Swept) error {
+	if rules.Limit == nil {
+		return nil
+	}
+
+	for room := rules.Limit.Room; room != nil && room.Freed < room.Bytes; {
 		keys, err := list[string](ctx, b, b.selectExpired()+" AND SUBSTR(k, 1, ?) = ? ORDER BY expires LIMIT 1", len(room.Prefix), []byte(room.Prefix))
 		if err != nil || len(keys) == 0 {
 			return err

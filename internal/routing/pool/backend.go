@@ -10,7 +10,6 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/lib/retry"
 	"github.com/framedb/framedb/internal/memory/replicawait"
-	"github.com/framedb/framedb/internal/persistent/bodies"
 	"github.com/framedb/framedb/internal/persistent/sqlconn"
 )
 
@@ -21,18 +20,7 @@ type backend struct {
 	hidden bool
 }
 
-var (
-	_ objects.Backend     = (*backend)(nil)
-	_ objects.Sorter      = (*backend)(nil)
-	_ objects.Replicator  = (*backend)(nil)
-	_ objects.Hider       = (*backend)(nil)
-	_ objects.RangeOpener = (*backend)(nil)
-
-	_ objects.BatchDeleter = (*backend)(nil)
-)
-
-// database is what the backends of both kinds of instance implement.
-type database = bodies.Database
+var _ objects.Backend = (*backend)(nil)
 
 // reopenAfter is the pause between attempts to open an unavailable instance.
 const reopenAfter = 100 * time.Millisecond
@@ -117,7 +105,7 @@ func (b *backend) observe(key objects.Key, err error) {
 }
 
 // enterSpace is like enter, and also returns the backend of b's key space.
-func (b *backend) enterSpace(ctx context.Context) (*instance, database, error) {
+func (b *backend) enterSpace(ctx context.Context) (*instance, objects.Backend, error) {
 	o, err := b.enter(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -130,11 +118,11 @@ func (b *backend) enterSpace(ctx context.Context) (*instance, database, error) {
 		b.leave(o, err)
 		return nil, nil, b.explain(b.pool.causeOf(o, err))
 	}
-	return o, hidden.(database), nil
+	return o, hidden, nil
 }
 
 // call runs f while the instance is acquired.
-func call[T any](ctx context.Context, b *backend, f func(database) (T, error)) (result T, err error) {
+func call[T any](ctx context.Context, b *backend, f func(objects.Backend) (T, error)) (result T, err error) {
 	o, db, err := b.enterSpace(ctx)
 	if err != nil {
 		return result, err
@@ -150,8 +138,8 @@ func (b *backend) Hidden(context.Context) (objects.Backend, error) {
 }
 
 func (b *backend) Put(ctx context.Context, key objects.Key, src *objects.Source, opts objects.PutOptions) (objects.Info, error) {
-	info, err := call(ctx, b, func(db database) (objects.Info, error) {
-		if _, waits := db.(objects.Replicator); opts.Replicas > 0 && !waits {
+	info, err := call(ctx, b, func(db objects.Backend) (objects.Info, error) {
+		if opts.Replicas > 0 && !db.CanWaitForReplicas() {
 			return objects.Info{}, replicawait.NotACluster()
 		}
 		return db.Put(ctx, key, src, opts)
@@ -162,26 +150,21 @@ func (b *backend) Put(ctx context.Context, key objects.Key, src *objects.Source,
 	return info, err
 }
 
-func (b *backend) Open(ctx context.Context, key objects.Key) (objects.Object, error) {
-	return b.open(ctx, key, func(db database) (objects.Object, error) { return db.Open(ctx, key) })
+// CanWaitForReplicas leaves the refusal to Put and Delete, which know the kind of the instance.
+func (b *backend) CanWaitForReplicas() bool { return true }
+
+// GetBatch leaves all keys to Open.
+func (b *backend) GetBatch(context.Context, []objects.Key, int64) map[objects.Key]objects.Content {
+	return nil
 }
 
-func (b *backend) OpenRange(ctx context.Context, key objects.Key, r objects.Range) (objects.Object, error) {
-	return b.open(ctx, key, func(db database) (objects.Object, error) {
-		if opener, ok := db.(objects.RangeOpener); ok {
-			return opener.OpenRange(ctx, key, r)
-		}
-		return db.Open(ctx, key)
-	})
-}
-
-// open keeps the instance open until the object is closed.
-func (b *backend) open(ctx context.Context, key objects.Key, f func(database) (objects.Object, error)) (objects.Object, error) {
+// Open keeps the instance open until the object is closed.
+func (b *backend) Open(ctx context.Context, key objects.Key, opts objects.GetOptions) (objects.Object, error) {
 	o, db, err := b.enterSpace(ctx)
 	if err != nil {
 		return nil, err
 	}
-	obj, err := f(db)
+	obj, err := db.Open(ctx, key, opts)
 	b.observe(key, err)
 	if err != nil {
 		b.leave(o, err)
@@ -193,32 +176,27 @@ func (b *backend) open(ctx context.Context, key objects.Key, f func(database) (o
 }
 
 func (b *backend) Stat(ctx context.Context, key objects.Key) (objects.Info, error) {
-	info, err := call(ctx, b, func(db database) (objects.Info, error) { return db.Stat(ctx, key) })
+	info, err := call(ctx, b, func(db objects.Backend) (objects.Info, error) { return db.Stat(ctx, key) })
 	b.observe(key, err)
 	return info, err
 }
 
 func (b *backend) List(ctx context.Context, opts objects.ListOptions) (objects.Page, error) {
-	return call(ctx, b, func(db database) (objects.Page, error) { return db.List(ctx, opts) })
+	return call(ctx, b, func(db objects.Backend) (objects.Page, error) { return db.List(ctx, opts) })
 }
 
 func (b *backend) ListSorted(ctx context.Context, opts objects.ListOptions) (objects.Page, error) {
-	return call(ctx, b, func(db database) (objects.Page, error) { return db.ListSorted(ctx, opts) })
+	return call(ctx, b, func(db objects.Backend) (objects.Page, error) { return db.ListSorted(ctx, opts) })
 }
 
-func (b *backend) Delete(ctx context.Context, key objects.Key, cond objects.Condition) error {
-	_, err := call(ctx, b, func(db database) (struct{}, error) { return struct{}{}, db.Delete(ctx, key, cond) })
+func (b *backend) Delete(ctx context.Context, key objects.Key, opts objects.DeleteOptions) error {
+	_, err := call(ctx, b, func(db objects.Backend) (struct{}, error) {
+		return struct{}{}, objects.New(db).DeleteWith(ctx, key, opts)
+	})
 	b.observe(key, err)
 	return err
 }
 
-func (b *backend) DeleteWith(ctx context.Context, key objects.Key, opts objects.DeleteOptions) error {
-	_, err := call(ctx, b, func(db database) (struct{}, error) { return struct{}{}, objects.New(db).DeleteWith(ctx, key, opts) })
-	b.observe(key, err)
-	return err
-}
-
-// DeleteBatch leaves the keys of a cluster to Delete.
 func (b *backend) DeleteBatch(ctx context.Context, keys []objects.Key) map[objects.Key]error {
 	o, db, err := b.enterSpace(ctx)
 	if err != nil {
@@ -226,12 +204,7 @@ func (b *backend) DeleteBatch(ctx context.Context, keys []objects.Key) map[objec
 	}
 	defer func() { b.leave(o, err) }()
 
-	deleter, ok := db.(objects.BatchDeleter)
-	if !ok {
-		return nil
-	}
-
-	results := deleter.DeleteBatch(ctx, keys)
+	results := db.DeleteBatch(ctx, keys)
 	for key, result := range results {
 		if result != nil && !errors.Is(result, wire.ErrNotFound) {
 			err = result

@@ -22,7 +22,7 @@ func (l pausingLocator) Locate(context.Context, wire.FrameDBID) (Place, error) {
 
 // slowDatabase opens an object when a test closes it.
 type slowDatabase struct {
-	database
+	objects.Backend
 	answers chan struct{}
 }
 
@@ -30,7 +30,7 @@ type emptyObject struct{ objects.Object }
 
 func (emptyObject) Close() error { return nil }
 
-func (d slowDatabase) Open(context.Context, objects.Key) (objects.Object, error) {
+func (d slowDatabase) Open(context.Context, objects.Key, objects.GetOptions) (objects.Object, error) {
 	<-d.answers
 	return emptyObject{}, nil
 }
@@ -93,7 +93,7 @@ func TestDrainWaitsOnlyForAdmittedCalls(t *testing.T) {
 		b := &backend{pool: p, id: "corpus"}
 		opened := make(chan objects.Object, 1)
 		go func() {
-			object, _ := b.Open(t.Context(), "k")
+			object, _ := b.Open(t.Context(), "k", objects.GetOptions{})
 			opened <- object
 		}()
 		wantDrain("while the Locator decides", "corpus", context.DeadlineExceeded)

@@ -87,7 +87,7 @@ type instance struct {
 	route    *sqlconn.Route
 	unfollow context.CancelFunc
 	// These fields are set before ready is closed.
-	backend database
+	backend objects.Backend
 	members func([]wire.Instance) // updates a cluster's members; nil for storage
 	close   func() error
 	err     error

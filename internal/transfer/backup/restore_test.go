@@ -88,11 +88,11 @@ func TestBackupFailsIfSelectedKeyVanishes(t *testing.T) {
 // vanishing lists and knows an object that cannot be opened any more.
 type vanishing struct{ objects.Backend }
 
-func (v vanishing) Open(ctx context.Context, key objects.Key) (objects.Object, error) {
+func (v vanishing) Open(ctx context.Context, key objects.Key, opts objects.GetOptions) (objects.Object, error) {
 	if key == "goes" {
 		return nil, wire.Errorf(wire.CodeNotFound, "there is no object %q", key)
 	}
-	return v.Backend.Open(ctx, key)
+	return v.Backend.Open(ctx, key, opts)
 }
 
 // TestBackupHandlesHeadFromAnotherRun covers an existing head that another run wrote.

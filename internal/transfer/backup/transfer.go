@@ -8,7 +8,6 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/lib/prefetch"
 )
 
 // item is an object that is to be backed up.
@@ -44,13 +43,12 @@ func (br *backupRun) listPrefix(ctx context.Context, prefix string, withData boo
 	isMatched := prefix == "" // an instance may be empty
 
 	for {
-		var batch prefetch.Batch
-		listing := ctx
+		var batch objects.Prefetched
 		if withData {
-			listing = prefetch.With(ctx, &batch)
+			opts.Prefetch = &batch
 		}
 
-		page, err := br.page(listing, opts)
+		page, err := br.page(ctx, opts)
 		if err != nil {
 			return err
 		}

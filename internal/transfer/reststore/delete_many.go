@@ -12,9 +12,7 @@ import (
 	"github.com/framedb/framedb/internal/transfer/objectstream"
 )
 
-var _ objects.BatchDeleter = (*Backend)(nil)
-
-// DeleteBatch implements objects.BatchDeleter.
+// DeleteBatch implements objects.Backend.
 func (b *Backend) DeleteBatch(ctx context.Context, keys []objects.Key) map[objects.Key]error {
 	var answer objectstream.Results
 	res, err := b.post(ctx, "delete-many", objectstream.Keys{Keys: keys}, nil)

@@ -16,7 +16,10 @@ import (
 const pieceSize = 256 << 10
 
 // Open begins the download, so that the object keeps its version if it is replaced meanwhile.
-func (b *Backend) Open(ctx context.Context, key objects.Key) (objects.Object, error) {
+func (b *Backend) Open(ctx context.Context, key objects.Key, opts objects.GetOptions) (objects.Object, error) {
+	if opts.Range != nil {
+		return b.openRange(ctx, key, *opts.Range)
+	}
 	if o, err := b.openLocally(ctx, key); o != nil || err != nil {
 		return o, err
 	}
@@ -57,9 +60,9 @@ func askForStoredBytes(req *http.Request) {
 	req.Header.Set("Accept-Encoding", "identity")
 }
 
-// OpenRange gets the metadata and a range of a known length with one request. For any other range
+// openRange gets the metadata and a range of a known length with one request. For any other range
 // it fetches the metadata, and the first read requests the bytes.
-func (b *Backend) OpenRange(ctx context.Context, key objects.Key, r objects.Range) (objects.Object, error) {
+func (b *Backend) openRange(ctx context.Context, key objects.Key, r objects.Range) (objects.Object, error) {
 	if end := r.Offset + r.Length; r.Offset >= 0 && end > r.Offset {
 		// As with the other backends, Store reports a wrong range, and the first read reports damage.
 		o, err := b.beginRange(ctx, key, r.Offset, end)

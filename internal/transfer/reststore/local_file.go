@@ -34,7 +34,7 @@ func (o *fileObject) Info() objects.Info { return o.rest.info }
 // Checked is true, although the bytes are not in memory. The agent has tied sums to the object's checksum.
 func (o *fileObject) Checked() bool { return true }
 
-// Section leaves a range to the agent, as OpenRange does.
+// Section leaves a range to the agent, as openRange does.
 func (o *fileObject) Section(off, n int64) {
 	o.closeFile()
 	o.isSection = true

@@ -12,9 +12,7 @@ import (
 	"github.com/framedb/framedb/internal/transfer/objectstream"
 )
 
-var _ objects.BatchGetter = (*Backend)(nil)
-
-// GetBatch implements objects.BatchGetter.
+// GetBatch implements objects.Backend.
 func (b *Backend) GetBatch(ctx context.Context, keys []objects.Key, limit int64) map[objects.Key]objects.Content {
 	contents := make(map[objects.Key]objects.Content, len(keys))
 	if keys = b.getBatchLocally(ctx, keys, limit, contents); len(keys) == 0 {

@@ -47,10 +47,7 @@ type Backend struct {
 	local *localconn.Pool
 }
 
-var (
-	_ objects.Backend    = (*Backend)(nil)
-	_ objects.Replicator = (*Backend)(nil)
-)
+var _ objects.Backend = (*Backend)(nil)
 
 // New makes the backend; it does not dial.
 func New(cfg Config) *Backend {
@@ -101,13 +98,25 @@ func (b *Backend) List(ctx context.Context, opts objects.ListOptions) (page obje
 	return listing.Group(page, opts), nil
 }
 
-// Delete removes an object.
-func (b *Backend) Delete(ctx context.Context, key objects.Key, cond objects.Condition) error {
-	return b.DeleteWith(ctx, key, objects.DeleteOptions{Condition: cond})
+// ListSorted always fails with ErrForbidden.
+func (b *Backend) ListSorted(context.Context, objects.ListOptions) (objects.Page, error) {
+	return objects.Page{}, unsupported("sorted listings")
 }
 
-// DeleteWith is like Delete, but can wait for replicas.
-func (b *Backend) DeleteWith(ctx context.Context, key objects.Key, opts objects.DeleteOptions) error {
+// Hidden always fails with ErrForbidden.
+func (b *Backend) Hidden(context.Context) (objects.Backend, error) {
+	return nil, unsupported("hidden objects")
+}
+
+func unsupported(feature string) error {
+	return wire.Errorf(wire.CodeForbidden, "%s need a direct connection to the instance", feature)
+}
+
+// CanWaitForReplicas leaves the refusal to the agent, which knows the kind of the instance.
+func (b *Backend) CanWaitForReplicas() bool { return true }
+
+// Delete removes an object.
+func (b *Backend) Delete(ctx context.Context, key objects.Key, opts objects.DeleteOptions) error {
 	if isDone, err := b.deleteLocally(ctx, key, opts); isDone {
 		return err
 	}

@@ -15,7 +15,6 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/lib/leanread"
 	"github.com/framedb/framedb/internal/test/testkit"
 )
 
@@ -330,11 +329,11 @@ func testLeanReaders(t *testing.T, e *env) {
 	runtime.GC() // pooled buffers last for one collection
 	before, promised, open := liveHeap(), int64(0), map[*objects.Reader][]byte{}
 	for i := range int64(readers) {
-		opts := objects.GetOptions{}
+		opts := objects.GetOptions{Lean: true}
 		if i > 0 {
 			opts.Range = &objects.Range{Offset: i * 1000_003, Length: -1}
 		}
-		r, err := e.Get(leanread.With(e.ctx), "o", opts)
+		r, err := e.Get(e.ctx, "o", opts)
 		if err != nil {
 			t.Fatal(err)
 		}
