@@ -44,6 +44,7 @@ import (
 	"github.com/framedb/framedb/internal/memory/redisdial"
 	"github.com/framedb/framedb/internal/memory/sentinel"
 	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/checks"
 	"github.com/framedb/framedb/internal/persistent/copies"
 	"github.com/framedb/framedb/internal/persistent/sqlitedb"
 	"github.com/framedb/framedb/internal/routing/placement"
@@ -96,7 +97,7 @@ type agent struct {
 	damaged     damage.Objects
 
 	installation  *installation // nil unless the agent is one of a DaemonSet
-	bucketMonitor *buckets.Monitor
+	bucketMonitor *checks.Monitor
 	sqlite        *sqlite.Driver // is storage, or the driver of inPod
 	sqliteFiles   sqlitedb.Files
 

@@ -18,6 +18,7 @@ import (
 	"github.com/framedb/framedb/internal/lib/retry"
 	"github.com/framedb/framedb/internal/persistent/bodies"
 	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/s3store"
 	"github.com/framedb/framedb/internal/persistent/links"
 	"github.com/framedb/framedb/internal/persistent/objectcache"
 	"github.com/framedb/framedb/internal/routing/outage"
@@ -25,7 +26,7 @@ import (
 )
 
 func openBuckets(_ context.Context, a *agent) error {
-	stores, err := buckets.NewStores(a.cfg.Stores)
+	stores, err := s3store.NewClients(a.cfg.Stores)
 	if err != nil {
 		return err
 	}
@@ -77,7 +78,7 @@ func (a *agent) aliveOnceRegistered() map[wire.NodeName]bool {
 // while its database is still ending.
 func (a *agent) releaseFolders(context.Context) error {
 	if a.buckets != nil {
-		a.buckets.ReleaseFolders()
+		a.buckets.Folders().ReleaseFolders()
 	}
 	return nil
 }
@@ -121,9 +122,9 @@ func loadCache(a *agent) (*objectcache.Cache, error) {
 func watchCache(_ context.Context, a *agent) error {
 	a.runLoop("object cache", func(ctx context.Context) {
 		for retry.Sleep(ctx, retry.NextTick(cacheInterval)) {
-			a.buckets.Cache().Yield(0)
+			a.buckets.Cache().Objects().Yield(0)
 			if a.ready() == nil {
-				a.buckets.PruneCache()
+				a.buckets.Cache().Prune()
 			}
 		}
 	})

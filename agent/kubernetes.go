@@ -143,7 +143,7 @@ func followLabel(ctx context.Context, a *agent) error {
 				}
 			}
 
-			a.kube.MarkNode(ctx, bucketsOnDisk(a.store.View(), a.node), a.buckets.MayHaveOnlyCopy() || a.hasMember())
+			a.kube.MarkNode(ctx, bucketsOnDisk(a.store.View(), a.node), a.buckets.Folders().MayHaveOnlyCopy() || a.hasMember())
 			return err
 		})
 	}))

@@ -13,12 +13,12 @@ import (
 	"github.com/framedb/framedb/agent/health/diskspace"
 	"github.com/framedb/framedb/internal/lib/clocks"
 	"github.com/framedb/framedb/internal/lib/retry"
-	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/checks"
 )
 
 // monitorBuckets starts the slow check, the upkeep of links, the moves, and the search for findings of buckets.
 func monitorBuckets(_ context.Context, a *agent) error {
-	a.bucketMonitor = buckets.NewMonitor(a.buckets, a.metrics, a.log)
+	a.bucketMonitor = checks.NewMonitor(a.buckets.Checks(), a.metrics, a.log)
 	a.unsaved = &health.UnsavedResults{Buckets: a.buckets, Node: a.node, View: a.store.View, Catalogs: a.objects.WithCatalog,
 		Backups: a.backups, TakesPaths: a.backups.paths != nil}
 	a.versions = health.VersionCheck{Buckets: a.buckets, Repos: a.backups.repos}
@@ -28,7 +28,7 @@ func monitorBuckets(_ context.Context, a *agent) error {
 		defer loops.Wait()
 
 		loops.Go(func() { a.buckets.Links().Run(ctx) })
-		loops.Go(func() { a.buckets.RunMoves(ctx) })
+		loops.Go(func() { a.buckets.Moves().Run(ctx) })
 		loops.Go(func() { a.versions.Run(ctx) })
 		loops.Go(func() { a.unsaved.Run(ctx) })
 		a.bucketMonitor.Run(ctx)
@@ -117,7 +117,7 @@ func registerHealth(_ context.Context, a *agent) error {
 }
 
 func watchOtherDisks(_ context.Context, a *agent) error {
-	a.disks = &health.OtherDisks{Node: a.node, DataDir: a.cfg.DataDir, CheckBodies: a.buckets.CheckWritable}
+	a.disks = &health.OtherDisks{Node: a.node, DataDir: a.cfg.DataDir, CheckBodies: a.buckets.Folders().CheckWritable}
 	a.disks.Paths = func() []string {
 		paths := []string{a.cfg.BodiesDir}
 		for _, target := range a.backups.Targets() {

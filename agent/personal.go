@@ -14,7 +14,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/lib/personal"
 	"github.com/framedb/framedb/internal/lib/shell"
-	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/folders"
 )
 
 // newIdleness returns nil unless this is a personal agent.
@@ -86,7 +86,7 @@ func explainPersonalLog(a *agent, err error) error {
 
 	dir := damage.DamagedDir()
 	commands := []string{shell.Join("mv", dir, dir+".damaged-"+time.Now().UTC().Format("20060102T150405.000Z"))}
-	for _, name := range buckets.NamesIn(a.cfg.BodiesDir) {
+	for _, name := range folders.NamesIn(a.cfg.BodiesDir) {
 		commands = append(commands, shell.Join("framedb", "bucket", "adopt", string(name), "--addr", personal.Addr))
 	}
 

@@ -163,7 +163,7 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 			Password: cfg.Password, OtherPasswords: cfg.OtherPasswords, Authority: cfg.authority(), Store: cfg.Store, Sync: cfg.Sync, Tokens: cfg.Tokens,
 			Members: cfg.Members, Findings: cfg.Findings, Senders: ingest.Findings, Ingest: ingest.Status, Ready: cfg.Ready, Gatherer: cfg.Gatherer, S3URL: cfg.S3URL,
 			Kubernetes: cfg.Nodes != nil, Objects: cfg.Objects, Control: s.control, Activity: s.samples, Uploads: buckets.Findings, Others: s.peerClient, Stopping: s.stopping,
-			Stores: cfg.Buckets.StoreNames(), Jobs: jobWing.jobs.Findings, Traffic: s.traffic, IsPersonal: cfg.IsPersonal,
+			Stores: cfg.Buckets.Stores().Names(), Jobs: jobWing.jobs.Findings, Traffic: s.traffic, IsPersonal: cfg.IsPersonal,
 		}),
 		frames: frameapi.New(frameapi.Config{
 			Store: cfg.Store, Counters: cfg.Counters, Control: s.control, Clusters: s.clusters, Activity: s.samples, JPEGs: cameraWing.jpegs, Scaler: scaler,

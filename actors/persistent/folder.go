@@ -11,7 +11,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/internal/lib/findings"
-	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/folders"
 	"github.com/framedb/framedb/internal/persistent/startfault"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -34,11 +34,11 @@ type Folder struct {
 }
 
 // dirOf returns nil unless the row is a bucket on this node, with a database of FrameDB's own.
-func (w *worker) dirOf(row *wire.PersistentInstance) *buckets.Dir {
+func (w *worker) dirOf(row *wire.PersistentInstance) *folders.Dir {
 	if !w.isBucket(row) || row.External != nil {
 		return nil
 	}
-	return w.cfg.Buckets.Dir(row)
+	return w.cfg.Buckets.Folders().Dir(row)
 }
 
 // locate chooses the driver of this round.
@@ -69,7 +69,7 @@ func (w *worker) locate(ctx context.Context, row *wire.PersistentInstance) (fold
 	}
 
 	folder.HasDatabase = row.Status.InFolder || dir.HasDatabase()
-	if !folder.HasDatabase && !hadDatabase(row) && w.cfg.Buckets.TakesDatabases() {
+	if !folder.HasDatabase && !hadDatabase(row) && w.cfg.Buckets.Folders().TakesDatabases() {
 		outside, err := folders.ObserveStorage(ctx, row.ID)
 		if err != nil {
 			return folder, err
@@ -209,6 +209,6 @@ func (w *worker) keepFolder(ctx context.Context, row *wire.PersistentInstance) e
 		return err
 	}
 
-	w.cfg.Buckets.KeepFolder(row)
+	w.cfg.Buckets.Folders().KeepFolder(row)
 	return nil
 }

@@ -12,7 +12,7 @@ import (
 // stopped, because an earlier round could otherwise still start it.
 func (w *worker) pauseForMove(ctx context.Context, row *wire.PersistentInstance) (reason string, err error) {
 	if row.Move.Stage == wire.MovePausing {
-		w.cfg.Buckets.Drain(ctx, row)
+		w.cfg.Buckets.Moves().Drain(ctx, row)
 	}
 
 	w.cfg.Record.past = Past{}

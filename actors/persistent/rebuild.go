@@ -35,7 +35,7 @@ func (p *planner) wantsSetAside() bool {
 }
 
 func (w *worker) setAside(ctx context.Context, in *Input, report *wire.StorageStatus) error {
-	dir := w.cfg.Buckets.Dir(&in.Row)
+	dir := w.cfg.Buckets.Folders().Dir(&in.Row)
 	if err := dir.CheckRebuild(); err != nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func (w *worker) rebuild(ctx context.Context, row *wire.PersistentInstance, at s
 // startRebuild starts a job that is canceled when the actor stops.
 func (w *worker) startRebuild(row wire.PersistentInstance, at sqlstore.Server) *rebuildJob {
 	running := &rebuildJob{created: row.CreateIndex, done: make(chan struct{})}
-	ctx, dir := w.ctx, w.cfg.Buckets.Dir(&row) // copied, because the next round overwrites w.ctx
+	ctx, dir := w.ctx, w.cfg.Buckets.Folders().Dir(&row) // copied, because the next round overwrites w.ctx
 
 	var opener buckets.FormerOpener
 	if folders, keepsFolders := w.cfg.Driver.(deploy.FolderDriver); keepsFolders {
@@ -105,7 +105,7 @@ func (w *worker) startRebuild(row wire.PersistentInstance, at sqlstore.Server) *
 
 	w.cfg.Jobs.Go(func() {
 		defer close(running.done)
-		if p := task.Catch(func() { running.err = dir.CompleteRebuild(ctx, &row, at, opener, running.records.Store) }); p != nil {
+		if p := task.Catch(func() { running.err = buckets.CompleteRebuild(ctx, &row, dir, at, opener, running.records.Store) }); p != nil {
 			running.err = fmt.Errorf("its rebuild crashed: %w", p)
 		}
 	})

@@ -16,7 +16,7 @@ func (w *worker) holdFolder(row *wire.PersistentInstance) error {
 	if !w.isBucket(row) || hasMembers(row) {
 		return nil
 	}
-	return w.cfg.Buckets.HoldFolder(row)
+	return w.cfg.Buckets.Folders().HoldFolder(row)
 }
 
 // abandon lets go of a folder's database. If the folder returns, its database is applied and prepared again.

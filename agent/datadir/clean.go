@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/folders"
 )
 
 // Clean deletes data directories. If any of them is refused, it deletes none. Unless deleteBuckets is
@@ -91,19 +91,19 @@ func mayHaveBucketFolder(root string) (found bool) {
 }
 
 // foldersOfOthers returns the folders of buckets below the directory that another agent has adopted or created.
-func (d *Dir) foldersOfOthers() (folders []string) {
+func (d *Dir) foldersOfOthers() (paths []string) {
 	// The separator makes the walk follow a directory that is a symbolic link.
 	filepath.WalkDir(d.path+string(filepath.Separator), func(path string, e fs.DirEntry, err error) error {
 		if err != nil || !e.IsDir() || !bucketFolder.MatchString(e.Name()) {
 			return nil // what cannot be listed cannot be deleted either
 		}
 
-		if buckets.IsAnothers(path, d.Join(ReceiptsDir)) {
-			folders = append(folders, filepath.Clean(path))
+		if folders.IsAnothers(path, d.Join(ReceiptsDir)) {
+			paths = append(paths, filepath.Clean(path))
 		}
 		return fs.SkipDir
 	})
-	return folders
+	return paths
 }
 
 // removeAllBut deletes the directory, or all in it but the spared paths.

@@ -178,7 +178,7 @@ type VersionCheck struct {
 // Run notices the stores and backup targets that keep what is deleted. It returns when ctx has ended.
 func (v VersionCheck) Run(ctx context.Context) {
 	for pause := time.Duration(0); retry.Sleep(ctx, pause); pause = retry.NextTick(versionsInterval) {
-		v.Buckets.WatchVersions(ctx)
+		v.Buckets.Stores().WatchVersions(ctx)
 		for _, repo := range v.Repos {
 			repo.WatchVersions(ctx)
 		}
@@ -186,7 +186,7 @@ func (v VersionCheck) Run(ctx context.Context) {
 }
 
 func (v VersionCheck) Findings() []wire.Finding {
-	list := v.Buckets.VersionFindings()
+	list := v.Buckets.Stores().VersionFindings()
 	for _, name := range slices.Sorted(maps.Keys(v.Repos)) {
 		if remedy := v.Repos[name].VersionsRemedy(); remedy != "" {
 			list = append(list, wire.Finding{Grade: wire.GradeWarning, Check: findings.Backups, Notice: true, Remedy: remedy,

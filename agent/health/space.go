@@ -17,6 +17,7 @@ import (
 	"github.com/framedb/framedb/internal/lib/freespace"
 	"github.com/framedb/framedb/internal/lib/shell"
 	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/folders"
 	"github.com/framedb/framedb/internal/persistent/copies"
 	"github.com/framedb/framedb/internal/persistent/sqlstore"
 	"github.com/framedb/framedb/internal/routing/pool"
@@ -64,7 +65,7 @@ type SpaceMonitor struct {
 
 // dirOf returns a directory on the disk of an instance's database.
 func (s *SpaceMonitor) dirOf(p *wire.PersistentInstance) string {
-	if folder := s.Buckets.Dir(p); folder != nil && p.Status.InFolder {
+	if folder := s.Buckets.Folders().Dir(p); folder != nil && p.Status.InFolder {
 		return folder.Path()
 	}
 	return s.Dir
@@ -77,7 +78,7 @@ func (s *SpaceMonitor) Disk(dir string) (sqlstore.Disk, error) {
 	}
 
 	minFree, whyFull := s.LimitOn(dir)()
-	return sqlstore.Disk{Free: disk.Free + s.Buckets.Cache().Reclaimable(dir), MinFree: minFree, WhyFull: whyFull}, nil
+	return sqlstore.Disk{Free: disk.Free + s.Buckets.Cache().Objects().Reclaimable(dir), MinFree: minFree, WhyFull: whyFull}, nil
 }
 
 func (s *SpaceMonitor) MeasureAll(ctx context.Context) {
@@ -212,7 +213,7 @@ func bytesOf(size string) float64 {
 
 // measureBucket returns the findings of a bucket that this node owns, apart from those of its database's disk.
 func (s *SpaceMonitor) measureBucket(ctx context.Context, p *wire.PersistentInstance) (found []wire.Finding, err error) {
-	if dir := s.Buckets.Dir(p); dir != nil && !p.HasFilesOnMembers() { // a member reports its own disk
+	if dir := s.Buckets.Folders().Dir(p); dir != nil && !p.HasFilesOnMembers() { // a member reports its own disk
 		found = s.unwritable(p, dir.Path())
 		if room, err := dir.Room(); err == nil && room < minRoom {
 			found = append(found, wire.Finding{Grade: wire.GradeWrong, Check: findings.Disk, Node: s.Node, Storage: p.ID,
@@ -237,7 +238,7 @@ func (s *SpaceMonitor) measureBucket(ctx context.Context, p *wire.PersistentInst
 
 // unwritable returns a finding if an instance cannot make files in its folder, although there may be space.
 func (s *SpaceMonitor) unwritable(p *wire.PersistentInstance, folder string) []wire.Finding {
-	why, remedy := buckets.WhyUnwritable(folder)
+	why, remedy := folders.WhyUnwritable(folder)
 	if why == "" {
 		return nil
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/framedb/framedb/deploy/process"
 	"github.com/framedb/framedb/internal/persistent/bodies"
 	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/folders"
 	"github.com/framedb/framedb/internal/persistent/sqlitedb"
 	"github.com/framedb/framedb/internal/persistent/sqlstore"
 	"github.com/framedb/framedb/internal/test/testkit"
@@ -102,8 +103,8 @@ func (n *node) restart() {
 	n.start()
 }
 
-func (n *node) bodies() *buckets.Dir {
-	return buckets.New(buckets.Config{Node: "n1", Dir: n.dir}).Dir(n.row)
+func (n *node) bodies() *folders.Dir {
+	return buckets.New(buckets.Config{Node: "n1", Dir: n.dir}).Folders().Dir(n.row)
 }
 
 func (n *node) apply() {

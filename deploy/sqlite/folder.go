@@ -14,7 +14,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/internal/lib/atomicfile"
-	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/folders"
 	"github.com/framedb/framedb/internal/persistent/sqlitedb"
 	"github.com/framedb/framedb/internal/persistent/startfault"
 )
@@ -44,7 +44,7 @@ type folder struct {
 	openErr    error       // guarded by mu; why the file is not open
 }
 
-func (f *folder) dir() string    { return filepath.Join(f.path, buckets.SQLiteFolder) }
+func (f *folder) dir() string    { return filepath.Join(f.path, folders.SQLiteFolder) }
 func (f *folder) file() string   { return filepath.Join(f.dir(), f.identity+fileSuffix) }
 func (f *folder) marker() string { return filepath.Join(f.dir(), convertingName) }
 

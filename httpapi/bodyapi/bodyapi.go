@@ -18,6 +18,8 @@ import (
 	"github.com/framedb/framedb/internal/lib/buffers"
 	"github.com/framedb/framedb/internal/persistent/bodies"
 	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/folders"
+	"github.com/framedb/framedb/internal/persistent/buckets/peers"
 	"github.com/framedb/framedb/internal/persistent/copies"
 	"github.com/framedb/framedb/internal/persistent/sqlstore"
 	"github.com/framedb/framedb/raftstore/state"
@@ -44,7 +46,7 @@ func New(cfg Config) *Service { return &Service{cfg: cfg} }
 // request is what both routes read from the URL.
 type request struct {
 	bucket *wire.PersistentInstance
-	dir    *buckets.Dir
+	dir    *folders.Dir
 	name   bodies.Name
 	query  url.Values
 }
@@ -76,11 +78,11 @@ func (s *Service) admit(c *gin.Context) (request, error) {
 		return request{}, wire.InField("body", err)
 	}
 
-	dir := s.cfg.Buckets.Dir(bucket)
+	dir := s.cfg.Buckets.Folders().Dir(bucket)
 	if dir == nil || query.Get("identity") != bucket.Bodies.Identity || bucket.Status.Phase == wire.PhaseRemoving {
 		return request{}, wire.Errorf(wire.CodeConflict, "this node does not keep the files of bucket %s", bucket.ID)
 	}
-	if err := s.cfg.Buckets.CheckOwner(bucket); err != nil {
+	if err := s.cfg.Buckets.Folders().CheckOwner(bucket); err != nil {
 		return request{}, diskError(err)
 	}
 	return request{bucket: bucket, dir: dir, name: name, query: query}, nil
@@ -139,7 +141,7 @@ func (s *Service) PutBody(c *gin.Context) (web.Reply, error) {
 	}
 
 	// The other members would never learn of this body, unless it is announced before they enlist.
-	isForSingleCopy := !req.query.Has(buckets.QueryMember)
+	isForSingleCopy := !req.query.Has(peers.QueryMember)
 	if isForSingleCopy && req.bucket.HasFilesOnMembers() && !copies.IsGrowing(s.cfg.View(), req.bucket) {
 		return web.Reply{}, wire.Errorf(wire.CodeConflict, "bucket %s has three copies now", req.bucket.ID)
 	}
@@ -203,7 +205,7 @@ func (s *Service) Drain(c *gin.Context) (web.Reply, error) {
 		return web.Reply{}, err
 	}
 
-	if err := s.cfg.Buckets.DrainHere(c.Request.Context(), bucket.ID); err != nil {
+	if err := s.cfg.Buckets.Moves().DrainHere(c.Request.Context(), bucket.ID); err != nil {
 		return web.Reply{}, err
 	}
 	return web.EmptyReply(c, http.StatusNoContent)
@@ -216,6 +218,6 @@ func diskError(err error) error {
 	}
 
 	final := *wire.AsError(err)
-	final.Field = buckets.FieldDisk
+	final.Field = peers.FieldDisk
 	return &final
 }

@@ -20,12 +20,12 @@ func (s *Service) GetFolder(c *gin.Context) (web.Reply, error) {
 	if err != nil {
 		return web.Reply{}, err
 	}
-	dir := s.cfg.Buckets.Dir(bucket)
+	dir := s.cfg.Buckets.Folders().Dir(bucket)
 	if dir == nil || bucket.Move == nil || query.Get("identity") != bucket.Bodies.Identity {
 		return web.Reply{}, wire.Errorf(wire.CodeConflict, "bucket %s does not move from this node", bucket.ID)
 	}
 
-	progress := s.cfg.Buckets.NoteFetch(bucket.ID)
+	progress := s.cfg.Buckets.Moves().NoteFetch(bucket.ID)
 	file, err := dir.OpenBelow(query.Get("path"))
 	if errors.Is(err, wire.ErrNotFound) {
 		return web.EmptyReply(c, http.StatusNoContent)

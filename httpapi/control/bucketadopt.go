@@ -11,7 +11,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/web"
-	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/folders"
 	"github.com/framedb/framedb/internal/persistent/copies"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -94,7 +94,7 @@ func (s *Service) adoptHere(c *gin.Context, name wire.FrameDBID, in wire.AdoptBu
 		result.LastRebuild = folder.LastRebuild()
 	}
 
-	if isAdoptedAlready(former, in) && !s.cfg.Buckets.HasLost(former) {
+	if isAdoptedAlready(former, in) && !s.cfg.Buckets.Folders().HasLost(former) {
 		result.Bucket = BucketOf(former)
 		return result, nil
 	}
@@ -106,13 +106,13 @@ func (s *Service) adoptHere(c *gin.Context, name wire.FrameDBID, in wire.AdoptBu
 	described := cmd.Spec.ExpiryRules()
 	cmd.Spec.Bodies.Expire = adoptedRules(described, former)
 
-	if err := s.cfg.Buckets.BeginAdoption(folder, former); err != nil {
+	if err := s.cfg.Buckets.Folders().BeginAdoption(folder, former); err != nil {
 		return result, err
 	}
 
 	row, err := s.proposeStorage(c, state.AdoptBucket{ID: name, Adoption: cmd.Adoption}, cmd)
 	if err == nil {
-		s.cfg.Buckets.ClaimFolder(&row)
+		s.cfg.Buckets.Folders().ClaimFolder(&row)
 		result.FormerExpire = missingRules(described, row.ExpiryRules())
 	}
 	result.Bucket = BucketOf(&row)
@@ -120,25 +120,25 @@ func (s *Service) adoptHere(c *gin.Context, name wire.FrameDBID, in wire.AdoptBu
 }
 
 // folderToAdopt refuses to displace a bucket that may be live. former is nil if the name is free.
-func (s *Service) folderToAdopt(name wire.FrameDBID, former *wire.PersistentInstance, in wire.AdoptBucket) (buckets.Folder, error) {
+func (s *Service) folderToAdopt(name wire.FrameDBID, former *wire.PersistentInstance, in wire.AdoptBucket) (folders.Folder, error) {
 	if former == nil {
-		return s.cfg.Buckets.FindFolder(name, in.Identity)
+		return s.cfg.Buckets.Folders().FindFolder(name, in.Identity)
 	}
 
 	if former.Status.Phase == wire.PhaseRemoving {
-		return buckets.Folder{}, wire.Errorf(wire.CodeConflict, "%s is being removed: repeat the command when it is gone", name)
+		return folders.Folder{}, wire.Errorf(wire.CodeConflict, "%s is being removed: repeat the command when it is gone", name)
 	}
 	if err := s.checkLastMember(former, in); err != nil {
-		return buckets.Folder{}, err
+		return folders.Folder{}, err
 	}
 	if former.Bodies == nil || former.Bodies.Store != "" {
-		return buckets.Folder{}, wire.InField("name", wire.Errorf(wire.CodeAlreadyExists,
+		return folders.Folder{}, wire.InField("name", wire.Errorf(wire.CodeAlreadyExists,
 			"%s exists already, and is not a bucket on a node: copy the objects that you need elsewhere, remove it, and adopt the folder then", name))
 	}
 
-	folder, err := s.cfg.Buckets.FindFolder(name, cmp.Or(in.Identity, former.Bodies.Identity))
+	folder, err := s.cfg.Buckets.Folders().FindFolder(name, cmp.Or(in.Identity, former.Bodies.Identity))
 	if wire.CodeOf(err) == wire.CodeNotFound && in.Identity == "" {
-		folder, err = s.cfg.Buckets.FindFolder(name, "")
+		folder, err = s.cfg.Buckets.Folders().FindFolder(name, "")
 	}
 
 	switch node := former.Bodies.Node; {
@@ -173,10 +173,10 @@ func isAdoptedAlready(former *wire.PersistentInstance, in wire.AdoptBucket) bool
 
 	keepsSize := in.Size == nil || sizeOfBucket(*in.Size) == former.Bodies.Size
 	keepsSet := !in.Single || former.Bodies.Set == ""
-	return keepsSize && keepsSet && in.Rebuild == buckets.IsBeingRebuilt(former)
+	return keepsSize && keepsSet && in.Rebuild == folders.IsBeingRebuilt(former)
 }
 
-func (s *Service) planAdoption(c *gin.Context, name wire.FrameDBID, former *wire.PersistentInstance, folder buckets.Folder, in wire.AdoptBucket) (cmd state.AdoptBucket, err error) {
+func (s *Service) planAdoption(c *gin.Context, name wire.FrameDBID, former *wire.PersistentInstance, folder folders.Folder, in wire.AdoptBucket) (cmd state.AdoptBucket, err error) {
 	v := s.cfg.Store.View()
 	described, err := s.describeAdopted(name, former, folder, in)
 	if err != nil {
@@ -247,9 +247,9 @@ func refuseHalfRebuilt(former *wire.PersistentInstance, in wire.AdoptBucket) err
 
 // describeAdopted returns the settings that a bucket has had. Raft's are newer than a copied folder's,
 // but older than those of a later adopter, whose recordings a former size would trim.
-func (s *Service) describeAdopted(name wire.FrameDBID, former *wire.PersistentInstance, folder buckets.Folder, in wire.AdoptBucket) (*buckets.Description, error) {
-	if former != nil && !s.cfg.Buckets.HasLost(former) {
-		return buckets.DescriptionOf(former), nil
+func (s *Service) describeAdopted(name wire.FrameDBID, former *wire.PersistentInstance, folder folders.Folder, in wire.AdoptBucket) (*folders.Description, error) {
+	if former != nil && !s.cfg.Buckets.Folders().HasLost(former) {
+		return folders.DescriptionOf(former), nil
 	}
 
 	described, err := folder.Description()
@@ -263,7 +263,7 @@ func (s *Service) describeAdopted(name wire.FrameDBID, former *wire.PersistentIn
 
 	spec := wire.StorageSpec{Exclusive: true, Bodies: &wire.Bodies{Identity: folder.Identity}}
 	spec.ApplyDefaults()
-	return &buckets.Description{Name: name, Spec: spec}, nil
+	return &folders.Description{Name: name, Spec: spec}, nil
 }
 
 // placeAdopted puts the spec of a command on this node, and applies the request's changes.
@@ -300,7 +300,7 @@ func (s *Service) placeAdopted(v *state.View, cmd *state.AdoptBucket, in wire.Ad
 
 // adoptedLinks moves the links of the bucket's former node along with the bucket, unless that node
 // still runs and so still has their directories. A set's links always move.
-func (s *Service) adoptedLinks(c *gin.Context, described *buckets.Description) []wire.Link {
+func (s *Service) adoptedLinks(c *gin.Context, described *folders.Description) []wire.Link {
 	links := slices.Clone(described.Links)
 	for i := range links {
 		link := &links[i]

@@ -88,7 +88,7 @@ func (s *Service) proposeBuckets(c *gin.Context, in *wire.CreateBucket, missing 
 // planBucket checks one new bucket, and returns its command.
 func (s *Service) planBucket(ctx context.Context, in wire.CreateStorage) (state.CreateStorage, error) {
 	if s.cfg.Buckets != nil && in.Bodies.Node == s.cfg.Node && !IsNameTaken(s.cfg.Store.View(), in.ID) {
-		if err := s.cfg.Buckets.CheckDisk(); err != nil {
+		if err := s.cfg.Buckets.Folders().CheckDisk(); err != nil {
 			return state.CreateStorage{}, err
 		}
 	}

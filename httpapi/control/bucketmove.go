@@ -86,7 +86,7 @@ func (s *Service) beginMove(c *gin.Context, old *wire.PersistentInstance, in wir
 	if err := s.checkPodRoom(v, old.ID, &spec); err != nil {
 		return err
 	}
-	if err := s.cfg.Buckets.CheckMoveHere(c.Request.Context(), old); err != nil {
+	if err := s.cfg.Buckets.Moves().CheckMoveHere(c.Request.Context(), old); err != nil {
 		return err
 	}
 

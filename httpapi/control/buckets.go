@@ -98,7 +98,7 @@ func (s *Service) checkStore(ctx context.Context, name string) error {
 		return wire.InField("bodies.store", wire.Errorf(wire.CodeInvalidArgument, "this server has no stores: leave it out"))
 	}
 
-	if err := s.cfg.Buckets.CheckStore(ctx, name); err != nil {
+	if err := s.cfg.Buckets.Stores().Check(ctx, name); err != nil {
 		return wire.InField("bodies.store", err)
 	}
 	return nil

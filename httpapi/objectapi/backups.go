@@ -243,7 +243,7 @@ func (s *Service) RestoreBackup(c *gin.Context, in *wire.RestoreBackup) (web.Rep
 		opts.Progress = progress
 		done, err := at.repo.Restore(ctx, at.id, at.name, store, opts)
 		if err == nil && isBucket {
-			s.cfg.Buckets.NoteRestore(row)
+			s.cfg.Buckets.Folders().NoteRestore(row)
 		}
 		return wire.RestoreReport{
 			Objects: done.Objects, Bytes: done.Bytes, Same: done.Same, Kept: done.Kept, FirstKept: texts(done.FirstKept), Expired: done.Expired,

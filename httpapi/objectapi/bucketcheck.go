@@ -58,13 +58,13 @@ func (s *Service) CheckBucket(c *gin.Context) (web.Reply, error) {
 			return s.checkOnItsNode(ctx, c, f, isQuick, progress)
 		}
 		if isQuick {
-			return s.cfg.Buckets.CheckQuickly(ctx, f.bucket, progress)
+			return s.cfg.Buckets.Checks().CheckQuickly(ctx, f.bucket, progress)
 		}
 		if !f.bucket.HasCopies() || f.bucket.Bodies.Store == "" {
-			return s.cfg.Buckets.Check(ctx, f.bucket, progress)
+			return s.cfg.Buckets.Checks().Check(ctx, f.bucket, progress)
 		}
 		if isLocal {
-			return s.cfg.Buckets.CheckPages(ctx, f.bucket)
+			return s.cfg.Buckets.Checks().CheckPages(ctx, f.bucket)
 		}
 		return s.checkStoreAndMembers(ctx, c, f.bucket, progress)
 	}
@@ -137,7 +137,7 @@ func (s *Service) checkStoreAndMembers(
 		replaced += pages.Replaced
 	}
 
-	report, err := s.cfg.Buckets.Check(ctx, p, progress)
+	report, err := s.cfg.Buckets.Checks().Check(ctx, p, progress)
 	report.Replaced, report.Incomplete = report.Replaced+replaced, cmp.Or(report.Incomplete, unchecked)
 	return report, err
 }

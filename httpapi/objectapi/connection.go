@@ -15,7 +15,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/web"
 	"github.com/framedb/framedb/httpapi/web/traffic"
-	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/cache"
 	"github.com/framedb/framedb/internal/transfer/localconn"
 )
 
@@ -38,7 +38,7 @@ type connection struct {
 	store     *objects.Store
 	scope     *web.Scope
 	revoked   context.Context
-	recipient *buckets.Recipient
+	recipient *cache.Recipient
 	// These are nil if the token may not make such calls.
 	gets, batches, puts, stats, deletes *web.Calls
 

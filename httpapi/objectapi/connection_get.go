@@ -12,7 +12,7 @@ import (
 	"github.com/framedb/framedb/httpapi/web"
 	"github.com/framedb/framedb/httpapi/web/traffic"
 	"github.com/framedb/framedb/internal/persistent/bodies"
-	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/cache"
 	"github.com/framedb/framedb/internal/transfer/localconn"
 )
 
@@ -22,11 +22,11 @@ type localGet struct {
 	call  *web.Call
 	flags localconn.Flags
 	// passer is nil unless the bucket's files are on this node.
-	passer *buckets.Passer
+	passer *cache.Passer
 }
 
 func (l *connection) beginGet(calls *web.Calls, flags localconn.Flags) *localGet {
-	return &localGet{connection: l, call: calls.Begin(), flags: flags, passer: l.cfg.Buckets.Passer(l.id, l.recipient)}
+	return &localGet{connection: l, call: calls.Begin(), flags: flags, passer: l.cfg.Buckets.Cache().Passer(l.id, l.recipient)}
 }
 
 // passedBody is a body that is about to be passed as a descriptor.

@@ -320,7 +320,7 @@ func (s *Service) GetObject(c *gin.Context) (web.Reply, error) {
 	if err != nil {
 		return web.Reply{}, err
 	}
-	ctx := s.cfg.Buckets.Join(c.Request.Context(), localRequestOf(c, at, &req))
+	ctx := s.cfg.Buckets.Cache().Join(c.Request.Context(), localRequestOf(c, at, &req))
 
 	var got download
 	done, err := s.cfg.Memory.Download(ctx, func(isLean bool) (_ *objects.Reader, err error) {

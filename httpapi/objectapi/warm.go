@@ -12,7 +12,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/web"
-	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/cache"
 	"github.com/framedb/framedb/internal/transfer/backup"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -132,7 +132,7 @@ func (s *Service) warmNode(
 ) (wire.WarmReport, error) {
 	if node == s.cfg.Node {
 		scope := web.ScopeOf(c)
-		return s.cfg.Buckets.Warm(ctx, buckets.WarmRequest{
+		return s.cfg.Buckets.Cache().Warm(ctx, cache.WarmRequest{
 			Bucket: bucket, Store: s.cfg.Objects.Store(bucket.ID), Key: key, Progress: progress,
 			Allows: func(key objects.Key) bool { return scope.Key(key) == nil },
 		})

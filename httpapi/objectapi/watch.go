@@ -11,7 +11,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/web"
-	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/watch"
 )
 
 const (
@@ -47,7 +47,7 @@ func (s *Service) Watch(c *gin.Context) (web.Reply, error) {
 	defer context.AfterFunc(s.cfg.Stopping, cancel)()
 
 	scope := web.ScopeOf(c)
-	page, err := buckets.Watch(c.Request.Context(), s.cfg.Buckets.Catalog, buckets.WatchRequest{
+	page, err := watch.Next(c.Request.Context(), s.cfg.Buckets.Catalog, watch.Request{
 		// An editor or `echo` ends a stored cursor with a line break.
 		Bucket: bucket, Prefix: query.Get("prefix"), After: strings.TrimSpace(query.Get("after")), Existing: existing, Waiting: waiting,
 		Allows: func(key objects.Key) bool { return scope.Key(key) == nil },

@@ -52,7 +52,7 @@ test-wide: browser sandbox ## Run what the gate leaves out: all tests on Kuberne
 .PHONY: test-sqlite
 test-sqlite: setup ## Run the suites of objects, buckets, links, jobs and backups again, on SQLite
 	@export FRAMEDB_TEST_ENGINE=sqlite; \
-	{ go test -json -vet=off ./internal/persistent/buckets ./internal/persistent/links ./internal/jobs; \
+	{ go test -json -vet=off ./internal/persistent/buckets/... ./internal/persistent/links ./internal/jobs; \
 	  go test -json -vet=off -run 'TestBackupOfABucket|TestRESTPassesStoreSuiteOnABucket|TestLocalConnection$$' ./internal/transfer/backup ./httpapi; } | internal/dev/summarize.py
 
 .PHONY: test-go-store test-go-both test-go-system test-go-gate test-go-wide

@@ -11,7 +11,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/resultcsv"
 	"github.com/framedb/framedb/internal/lib/jobwire"
-	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/folders"
 )
 
 // CSVSummary is what a reader should know of a CSV file.
@@ -97,7 +97,7 @@ func (s *Service) addResult(ctx context.Context, table *resultcsv.Table, id ID, 
 }
 
 // roomySpool leaves the disk of the buckets its reserve.
-type roomySpool struct{ *buckets.Spool }
+type roomySpool struct{ *folders.Spool }
 
 func (s roomySpool) Write(data []byte) (int, error) {
 	if !s.HasRoom(int64(len(data))) {

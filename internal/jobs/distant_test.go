@@ -15,7 +15,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/lib/jobwire"
 	"github.com/framedb/framedb/internal/persistent/bodies"
-	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/cache"
+	"github.com/framedb/framedb/internal/persistent/buckets/s3store"
 	"github.com/framedb/framedb/internal/persistent/s3client"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/internal/test/testkit/apitest"
@@ -209,7 +210,7 @@ func distantJobKnowsItsBytes(l *lake, size int) {
 }
 
 func distantJobFetchesBodiesOnce(l *lake) {
-	stores, err := buckets.NewStores([]s3client.Target{l.target})
+	stores, err := s3store.NewClients([]s3client.Target{l.target})
 	must(l.t, err)
 	l.API = apitest.StartWithCachedStores(l.t, stores)
 	l.BucketWith("corpus", l.database, wire.Bodies{Store: "lake"})
@@ -218,7 +219,7 @@ func distantJobFetchesBodiesOnce(l *lake) {
 	for name, text := range texts {
 		l.put("corpus/docs/"+name, text)
 	}
-	l.Buckets.Cache().Retain(func(string) bool { return false })
+	l.Buckets.Cache().Objects().Retain(func(string) bool { return false })
 
 	l.watch(inFlight(12))
 	l.runWords(client.JobOptions{}, ignoreRead)
@@ -273,7 +274,7 @@ func distantJobGivesUpAFetch(l *lake) {
 	// The test promises the prefetch itself, so that only its own reads make requests.
 	sum, err := objects.ParseSum(m.Item.Checksum)
 	must(l.t, err)
-	release := l.Buckets.Hold(buckets.Version{ID: "corpus", Key: "docs/a", Sum: sum, Size: largeSize}, true)
+	release := l.Buckets.Cache().Hold(cache.Version{ID: "corpus", Key: "docs/a", Sum: sum, Size: largeSize}, true)
 	defer release()
 
 	refuseWhole := func(w http.ResponseWriter, r *http.Request) bool {

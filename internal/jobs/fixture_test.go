@@ -14,7 +14,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/lib/jobwire"
-	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/folders"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/internal/test/testkit/apitest"
 	"github.com/framedb/framedb/internal/test/testkit/buckettest"
@@ -39,7 +39,7 @@ type fixture struct {
 	files    buckettest.Files
 	config   httpapi.Config
 	// spool is that of a second Service.
-	spool func() (*buckets.Spool, error)
+	spool func() (*folders.Spool, error)
 }
 
 // runCases gives each case a fixture. They share a database server.
@@ -57,7 +57,7 @@ func runCases(t *testing.T, cases map[string]func(*fixture), changes ...func(*ht
 				}
 				fx.config = *cfg
 			})
-			fx.files, fx.spool = fx.Bucket("corpus", database), fx.Buckets.Spool
+			fx.files, fx.spool = fx.Bucket("corpus", database), fx.Buckets.Folders().Spool
 			test(fx)
 		})
 	}

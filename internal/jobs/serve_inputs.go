@@ -8,7 +8,7 @@ import (
 	"github.com/framedb/framedb/internal/jobs/schedule"
 	"github.com/framedb/framedb/internal/jobs/session"
 	"github.com/framedb/framedb/internal/persistent/bodies"
-	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/cache"
 )
 
 // workerInputs reads stored objects from their buckets, and linked files from their origins.
@@ -64,7 +64,7 @@ func (w workerInputs) ReadDistant(ctx context.Context, t *schedule.Task) ([]byte
 }
 
 func (w workerInputs) Hold(t *schedule.Task, isPrefetched bool) (release func()) {
-	return w.service.cfg.Hold(buckets.Version{ID: t.Bucket, Key: t.Key, Sum: t.Sum, Size: t.Size}, isPrefetched)
+	return w.service.cfg.Hold(cache.Version{ID: t.Bucket, Key: t.Key, Sum: t.Sum, Size: t.Size}, isPrefetched)
 }
 
 // Room gives all workers a quarter of the cache. The objects that they have started may take another.
@@ -107,5 +107,5 @@ func (w workerInputs) Sketch(ctx context.Context, t *schedule.Task) (objects.Inf
 }
 
 func (w workerInputs) PassedContent(ctx context.Context, t *schedule.Task) objects.Sum {
-	return w.service.cfg.PassedContent(ctx, buckets.Version{ID: t.Bucket, Key: t.Key, Sum: t.Sum, Size: t.Size})
+	return w.service.cfg.PassedContent(ctx, cache.Version{ID: t.Bucket, Key: t.Key, Sum: t.Sum, Size: t.Size})
 }

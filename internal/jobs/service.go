@@ -21,7 +21,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/persistent/bodies"
-	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/cache"
+	"github.com/framedb/framedb/internal/persistent/buckets/folders"
 	"github.com/framedb/framedb/internal/persistent/keysource"
 	"github.com/framedb/framedb/internal/persistent/links"
 	"github.com/framedb/framedb/raftstore/state"
@@ -40,14 +41,14 @@ type Config struct {
 	Dial func(ctx context.Context, node wire.NodeName, bucket wire.FrameDBID) (io.ReadWriteCloser, error)
 	// Prefetch verifies a large object of this node, or brings any other into this node's cache.
 	Prefetch func(ctx context.Context, bucket wire.FrameDBID, key objects.Key, sum objects.Sum)
-	// Hold is buckets.Service.Hold, and CacheSize returns the limit of this node's cache. Like Prefetch, they
+	// Hold is cache.Service.Hold, and CacheSize returns the limit of this node's cache. Like Prefetch, they
 	// are called only for objects that are large or linked.
-	Hold      func(v buckets.Version, isPrefetched bool) (release func())
+	Hold      func(v cache.Version, isPrefetched bool) (release func())
 	CacheSize func() int64
-	// PassedContent is that of buckets.Service.
-	PassedContent func(context.Context, buckets.Version) objects.Sum
+	// PassedContent is that of cache.Service.
+	PassedContent func(context.Context, cache.Version) objects.Sum
 	// Spool returns a file for a result that cannot be stored at once.
-	Spool func() (*buckets.Spool, error)
+	Spool func() (*folders.Spool, error)
 	// IsPersonal is true for a user's own agent.
 	IsPersonal bool
 	// Links may be nil.

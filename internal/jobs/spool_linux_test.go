@@ -12,14 +12,14 @@ import (
 
 	"github.com/framedb/framedb/internal/jobs"
 	"github.com/framedb/framedb/internal/lib/jobwire"
-	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/folders"
 	"github.com/framedb/framedb/internal/test/testkit"
 )
 
 func TestResultNeedsNoRoomInASpool(t *testing.T) {
 	runCases(t, map[string]func(*fixture){
 		"WaitsWithoutASpool": func(fx *fixture) {
-			fx.spool = func() (*buckets.Spool, error) { return nil, unix.EROFS }
+			fx.spool = func() (*folders.Spool, error) { return nil, unix.EROFS }
 			fx.fillBucket()
 			fx.wantStoredOnce(5, func() {})
 		},
@@ -46,7 +46,7 @@ func (fx *fixture) breakableSpool() func() {
 	fx.t.Cleanup(func() { readOnly.Close() })
 
 	descriptor := int(file.Fd())
-	fx.spool = func() (*buckets.Spool, error) { return &buckets.Spool{File: file}, nil }
+	fx.spool = func() (*folders.Spool, error) { return &folders.Spool{File: file}, nil }
 	return func() { must(fx.t, unix.Dup3(int(readOnly.Fd()), descriptor, unix.O_CLOEXEC)) }
 }
 

@@ -19,7 +19,8 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/checks"
+	"github.com/framedb/framedb/internal/persistent/buckets/s3store"
 	"github.com/framedb/framedb/internal/persistent/s3client"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/internal/test/testkit/apitest"
@@ -136,7 +137,7 @@ func (fx *fixture) fillPlace() {
 func bodiesInStore(fault s3Fault) func(*fixture) breaker {
 	return func(fx *fixture) breaker {
 		_, target, breakKey := startS3(fx.t, fault)
-		stores, err := buckets.NewStores([]s3client.Target{target})
+		stores, err := s3store.NewClients([]s3client.Target{target})
 		must(fx.t, err)
 
 		fx.API = apitest.StartWithStores(fx.t, stores, func(*httpapi.Config) {})
@@ -180,7 +181,7 @@ func runPlaces(t *testing.T, test func(*fixture, breaker)) {
 // watchFindings runs the upkeep of the agent until the test ends. await wants one finding with the words,
 // or none if they are empty.
 func (fx *fixture) watchFindings() (await func(words string)) {
-	monitor := buckets.NewMonitor(fx.Buckets, prometheus.NewRegistry(), slog.New(slog.DiscardHandler))
+	monitor := checks.NewMonitor(fx.Buckets.Checks(), prometheus.NewRegistry(), slog.New(slog.DiscardHandler))
 
 	var upkeep sync.WaitGroup
 	upkeep.Go(func() { monitor.Run(fx.t.Context()) })

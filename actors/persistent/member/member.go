@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/members"
 	"github.com/framedb/framedb/internal/persistent/copies"
 	"github.com/framedb/framedb/internal/persistent/galera"
 	"github.com/framedb/framedb/raftstore/raftterm"
@@ -38,7 +38,7 @@ type member struct {
 	folder galera.Folder
 	log    *slog.Logger
 	// files is idle unless the instance is a bucket whose members keep its bodies.
-	files *buckets.Keeper
+	files *members.Keeper
 	pages *pageChecker
 
 	// stored and server are what the current step has read.

@@ -69,7 +69,7 @@ func (m *member) place(ctx context.Context, action copies.Action, notes galera.N
 	var err error
 	if action == copies.Adopt {
 		if row.Bodies != nil {
-			m.Buckets.Drain(ctx, row)
+			m.Buckets.Moves().Drain(ctx, row)
 		}
 		err = m.Host.Adopt(ctx, m.folder, notes.Bucket)
 	} else {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/internal/lib/retry"
-	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/checks"
 	"github.com/framedb/framedb/internal/persistent/copies"
 	"github.com/framedb/framedb/internal/persistent/galera"
 )
@@ -100,7 +100,7 @@ func (c *pageChecker) run(ctx context.Context) {
 			c.note(ctx, dir, dir.Check(ctx), wanted)
 			checkedAt = time.Now()
 		case state == copies.Running && time.Since(steppedAt) >= slowCheckEvery:
-			share := float64(min(time.Since(steppedAt), time.Hour)) / float64(buckets.SlowCheckPeriod)
+			share := float64(min(time.Since(steppedAt), time.Hour)) / float64(checks.SlowCheckPeriod)
 			steppedAt = time.Now()
 			if err := dir.CheckShare(ctx, share); err != nil {
 				c.note(ctx, dir, err, 0)

@@ -87,5 +87,5 @@ func (r *Runner) Run(ctx context.Context) {
 
 func (r *Runner) newMember(folder galera.Folder) *member {
 	log := r.Logger.With("framedb_id", folder.ID)
-	return &member{Runner: r, folder: folder, log: log, files: r.Buckets.NewKeeper(log), pages: &pageChecker{log: log}}
+	return &member{Runner: r, folder: folder, log: log, files: r.Buckets.Members().NewKeeper(log), pages: &pageChecker{log: log}}
 }

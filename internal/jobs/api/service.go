@@ -16,6 +16,7 @@ import (
 	"github.com/framedb/framedb/internal/jobs/keyloan"
 	"github.com/framedb/framedb/internal/persistent/bodies"
 	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/cache"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -57,8 +58,8 @@ func New(cfg Config) *Service {
 	s.jobs = jobs.New(jobs.Config{
 		Node: cfg.Node, View: cfg.View, Alive: cfg.Alive, Store: cfg.Store, Logger: cfg.Logger,
 		Catalogs: s.catalog, Dial: s.dial, Prefetch: s.prefetch, Links: cfg.Buckets.Links(),
-		Spool: cfg.Buckets.Spool, Hold: cfg.Buckets.Hold, CacheSize: s.cacheSize, IsPersonal: cfg.IsPersonal,
-		PassedContent: cfg.Buckets.PassedContent,
+		Spool: cfg.Buckets.Folders().Spool, Hold: cfg.Buckets.Cache().Hold, CacheSize: s.cacheSize, IsPersonal: cfg.IsPersonal,
+		PassedContent: cfg.Buckets.Cache().PassedContent,
 	})
 	return s
 }
@@ -80,12 +81,12 @@ func (s *Service) catalog(ctx context.Context, id wire.FrameDBID, f func(bodies.
 }
 
 func (s *Service) dial(ctx context.Context, node wire.NodeName, bucket wire.FrameDBID) (io.ReadWriteCloser, error) {
-	return s.cfg.Buckets.Upgrade(ctx, node, "/v1/framedbs/"+string(bucket)+"/job-link", linkProtocol)
+	return s.cfg.Buckets.Peers().Upgrade(ctx, node, "/v1/framedbs/"+string(bucket)+"/job-link", linkProtocol)
 }
 
-func (s *Service) cacheSize() int64 { return s.cfg.Buckets.Cache().Limit() }
+func (s *Service) cacheSize() int64 { return s.cfg.Buckets.Cache().Objects().Limit() }
 
 // prefetch ignores errors, which the worker gets when it asks for the object.
 func (s *Service) prefetch(ctx context.Context, bucket wire.FrameDBID, key objects.Key, sum objects.Sum) {
-	s.cfg.Buckets.Prefetch(ctx, buckets.LocalRequest{ID: bucket, Store: s.cfg.Store(bucket), Key: key, IfMatch: []objects.Sum{sum}})
+	s.cfg.Buckets.Cache().Prefetch(ctx, cache.LocalRequest{ID: bucket, Store: s.cfg.Store(bucket), Key: key, IfMatch: []objects.Sum{sum}})
 }

@@ -62,7 +62,7 @@ func (s *Service) Work(c *gin.Context) (web.Reply, error) {
 func (s *Service) warningFor(bucket wire.FrameDBID) string {
 	for _, p := range s.cfg.View().PersistentInstances() {
 		isMeant := p.Bodies != nil && (p.ID == bucket || p.Bodies.Set == bucket)
-		if isMeant && s.cfg.Buckets != nil && s.cfg.Buckets.IsRestoreDue(p) {
+		if isMeant && s.cfg.Buckets != nil && s.cfg.Buckets.Folders().IsRestoreDue(p) {
 			return "bucket " + string(p.ID) + " has lost results in a rebuild, and this job computes them again. " +
 				"If a backup has them, stop the job and run framedb bucket repair " + string(p.ID)
 		}

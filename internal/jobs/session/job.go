@@ -95,7 +95,7 @@ type Inputs interface {
 	State(ctx context.Context, t *schedule.Task) (bodies.FileState, error)
 	// Sketch is like links.Service.Sketch. It takes the file in any version.
 	Sketch(ctx context.Context, t *schedule.Task) (objects.Info, objects.Sum, error)
-	// PassedContent is like buckets.Service.PassedContent.
+	// PassedContent is like cache.Service.PassedContent.
 	PassedContent(ctx context.Context, t *schedule.Task) objects.Sum
 	// Checksum reads a linked file, and also returns its state afterwards. It has the errors of Confirm.
 	Checksum(ctx context.Context, t *schedule.Task) (objects.Sum, bodies.FileState, error)

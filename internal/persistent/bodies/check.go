@@ -57,3 +57,23 @@ type Position struct {
 	// Credit is the bytes that are due for checking. It is negative after a large object.
 	Credit int64
 }
+
+// EntryPage is how many objects a check lists at once.
+const EntryPage = 256
+
+// EachEntry calls f for each object, until it fails.
+func EachEntry(ctx context.Context, catalog Checker, f func(Entry) error) error {
+	for after := objects.Key(""); ; {
+		entries, err := catalog.Entries(ctx, after, EntryPage)
+		if err != nil || len(entries) == 0 {
+			return err
+		}
+
+		for _, entry := range entries {
+			if err := f(entry); err != nil {
+				return err
+			}
+			after = entry.Key
+		}
+	}
+}

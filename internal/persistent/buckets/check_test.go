@@ -17,7 +17,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/persistent/bodies"
-	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/checks"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/internal/test/testkit/buckettest"
 )
@@ -86,7 +86,7 @@ func (c checked) exec(query string, args ...any) {
 func (c checked) check() wire.BucketCheck {
 	c.Helper()
 	var last wire.BackupProgress
-	report, err := buckets.Check(c.Context(), c.Catalog, c.Dir, func(p wire.BackupProgress) { last = p })
+	report, err := checks.Check(c.Context(), c.Catalog, c.Dir, func(p wire.BackupProgress) { last = p })
 	c.must(err)
 
 	if last.Objects != last.TotalObjects || last.Bytes != last.TotalBytes {
@@ -246,7 +246,7 @@ func testUnseenIsNotMarked(c checked) {
 		cancel()
 		return nil
 	})
-	_, err := buckets.Check(ctx, c.Catalog, c.Dir, func(wire.BackupProgress) {})
+	_, err := checks.Check(ctx, c.Catalog, c.Dir, func(wire.BackupProgress) {})
 	c.wantError("a canceled check", err, context.Canceled)
 	c.wantMarked()
 }
@@ -271,7 +271,7 @@ func testSilentStore(c checked) {
 	c.put(10, "small")
 
 	silent := &silentCatalog{Checker: c.Catalog}
-	report, err := buckets.Check(c.Context(), silent, nil, func(wire.BackupProgress) {})
+	report, err := checks.Check(c.Context(), silent, nil, func(wire.BackupProgress) {})
 	if err != nil || silent.waits != 2 || report.Unchecked != 4 || report.Objects != 1 || report.StraysUnchecked == "" {
 		c.Errorf("got %+v, %v after %d waits; want four unchecked objects after two waits", report, err, silent.waits)
 	}
@@ -366,7 +366,7 @@ func testRecount(c checked) {
 
 // step returns the keys that a step of the slow check has read.
 func (c checked) step(days int) (keys string, err error) {
-	err = buckets.CheckSlowly(c.Context(), c.Catalog, time.Duration(days)*24*time.Hour, func(e bodies.Entry, _ error) { keys += string(e.Key) })
+	err = checks.CheckSlowly(c.Context(), c.Catalog, time.Duration(days)*24*time.Hour, func(e bodies.Entry, _ error) { keys += string(e.Key) })
 	return keys, err
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/persistent/bodies"
 	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/checks"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/internal/test/testkit/buckettest"
 	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
@@ -35,7 +36,7 @@ func writeNoise(t *testing.T, store bodies.Store) error {
 
 func TestDirWithTheMarkerOfAnotherBucketIsLeftAlone(t *testing.T) {
 	t.Parallel()
-	dir := buckets.New(buckets.Config{Node: "n1", Dir: t.TempDir()}).Dir(rowOn("n1"))
+	dir := buckets.New(buckets.Config{Node: "n1", Dir: t.TempDir()}).Folders().Dir(rowOn("n1"))
 	noError(t, dir.Create())
 	noError(t, writeNoise(t, dir))
 
@@ -49,7 +50,7 @@ func TestDirWithTheMarkerOfAnotherBucketIsLeftAlone(t *testing.T) {
 func TestRemovalKeepsTheFilesThatANewBucketHasFound(t *testing.T) {
 	t.Parallel()
 	service, row := buckets.New(buckets.Config{Node: "n1", Dir: t.TempDir()}), rowOn("n1")
-	dir := service.Dir(row)
+	dir := service.Folders().Dir(row)
 	noError(t, dir.Create())
 	noError(t, writeNoise(t, dir))
 
@@ -108,7 +109,7 @@ func testReadyBucketGetsNoEmptyHalf(t *testing.T, database *mysqltest.Server) {
 	b.row.Bodies = rowOn("n1").Bodies
 	b.ready()
 
-	dir := b.service.Dir(&b.row)
+	dir := b.service.Folders().Dir(&b.row)
 	noError(t, dir.Destroy())
 	noError(t, b.prepare())
 	wantErrorCode(t, "the folder", dir.Probe(), wire.CodeUnavailable)
@@ -123,7 +124,7 @@ func testCheckCreatesNoTable(t *testing.T, database *mysqltest.Server) {
 	tables := (&inStore{t: t, Files: b.Files}).tables
 	before := tables()
 
-	_, err := buckets.Check(t.Context(), b.Catalog, b.Dir, func(wire.BackupProgress) {})
+	_, err := checks.Check(t.Context(), b.Catalog, b.Dir, func(wire.BackupProgress) {})
 	noError(t, err)
 	if got := tables(); got != before {
 		t.Errorf("got %d tables, want the %d from before", got, before)

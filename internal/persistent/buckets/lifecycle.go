@@ -7,37 +7,36 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/persistent/bodies"
+	"github.com/framedb/framedb/internal/persistent/buckets/folders"
+	"github.com/framedb/framedb/internal/persistent/buckets/s3store"
+	"github.com/framedb/framedb/internal/persistent/buckets/stall"
 	"github.com/framedb/framedb/internal/persistent/sqlstore"
 )
 
 // The owner of a bucket calls the methods of this file and of removal.go, in the rounds of its actor.
 
-// isNew reports whether a bucket has never been ready. Only then may its folder and its stamp be
-// created. Later, an empty one would hide that data was lost.
-func isNew(p *wire.PersistentInstance) bool { return p.Status.ObservedGeneration == 0 }
-
 // home is where the bodies of a bucket lie, as its owner sees it.
 type home interface {
-	isMarked(ctx context.Context) (bool, error)
-	// mark creates the place, and then its marker.
-	mark(ctx context.Context) error
-	// probe returns an ErrUnavailable unless the marker is there.
-	probe(ctx context.Context) error
+	IsMarked(ctx context.Context) (bool, error)
+	// Mark creates the place, and then its marker.
+	Mark(ctx context.Context) error
+	// Probe returns an ErrUnavailable unless the marker is there.
+	Probe(ctx context.Context) error
 }
 
 // dirHome is a Dir as a home.
-type dirHome struct{ *Dir }
+type dirHome struct{ *folders.Dir }
 
-func (d dirHome) isMarked(context.Context) (bool, error) { return d.hasMarker() }
-func (d dirHome) mark(context.Context) error             { return d.Create() }
-func (d dirHome) probe(context.Context) error            { return d.Probe() }
+func (d dirHome) IsMarked(context.Context) (bool, error) { return d.HasMarker() }
+func (d dirHome) Mark(context.Context) error             { return d.Create() }
+func (d dirHome) Probe(context.Context) error            { return d.Dir.Probe() }
 
 // homeOf returns nil if the bodies are on another node. It does so too for members, which each have a Keeper.
 func (s *Service) homeOf(p *wire.PersistentInstance) (home, error) {
 	if p.Bodies.Store != "" {
-		return s.storeFolder(p)
+		return s.stores.FolderOf(p)
 	}
-	if dir := s.Dir(p); dir != nil && !dir.isMember {
+	if dir := s.folders.Dir(p); dir != nil && !dir.IsMember() {
 		return dirHome{dir}, nil
 	}
 	return nil, nil
@@ -46,14 +45,14 @@ func (s *Service) homeOf(p *wire.PersistentInstance) (home, error) {
 // PrepareBucket creates the tables and then the marker of a new bucket. For any other, it checks
 // that the database is the bucket's own.
 func (s *Service) PrepareBucket(ctx context.Context, p *wire.PersistentInstance, at sqlstore.Server) error {
-	if err := s.HoldFolder(p); err != nil {
+	if err := s.folders.HoldFolder(p); err != nil {
 		return err
 	}
 	if err := s.prepare(ctx, p, at); err != nil {
 		return err
 	}
 
-	s.ClaimFolder(p)
+	s.folders.ClaimFolder(p)
 	return nil
 }
 
@@ -62,7 +61,7 @@ func (s *Service) prepare(ctx context.Context, p *wire.PersistentInstance, at sq
 	if err != nil {
 		return err
 	}
-	bucket.Creating = isNew(p) && p.Status.Adoption == ""
+	bucket.Creating = folders.IsNew(p) && p.Status.Adoption == ""
 
 	home, err := s.homeOf(p)
 	if err != nil {
@@ -72,7 +71,7 @@ func (s *Service) prepare(ctx context.Context, p *wire.PersistentInstance, at sq
 		return openOnce(ctx, bucket, at)
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, stallLimit)
+	ctx, cancel := context.WithTimeout(ctx, stall.Limit)
 	defer cancel()
 	isMarked, err := checkHalves(ctx, p, home, at)
 	if err != nil {
@@ -81,12 +80,12 @@ func (s *Service) prepare(ctx context.Context, p *wire.PersistentInstance, at sq
 	if err := openOnce(ctx, bucket, at); err != nil || isMarked {
 		return err
 	}
-	if err := home.mark(ctx); err != nil {
+	if err := home.Mark(ctx); err != nil {
 		return err
 	}
 
-	if dir := s.Dir(p); dir != nil && !dir.hasBodies() {
-		return dir.markAllRecorded()
+	if dir := s.folders.Dir(p); dir != nil && !dir.HasBodies() {
+		return dir.MarkAllRecorded()
 	}
 	return nil
 }
@@ -94,7 +93,7 @@ func (s *Service) prepare(ctx context.Context, p *wire.PersistentInstance, at sq
 // checkHalves refuses a bucket that is created again with only one of its halves. An empty database
 // would hide its objects, and a new marker would make them look damaged.
 func checkHalves(ctx context.Context, p *wire.PersistentInstance, home home, at sqlstore.Server) (isMarked bool, err error) {
-	if isMarked, err = home.isMarked(ctx); err != nil {
+	if isMarked, err = home.IsMarked(ctx); err != nil {
 		return false, err
 	}
 
@@ -104,7 +103,7 @@ func checkHalves(ctx context.Context, p *wire.PersistentInstance, home home, at 
 			return wire.Errorf(wire.CodeConflict, "the bodies of bucket %s exist, but the database %q does not know them: "+
 				"remove the bucket, which deletes nothing, and create it with the database that it had", p.ID, at.Database)
 		case !isMarked && found.Claim == bodies.Own && found.HasBodies:
-			return home.probe(ctx)
+			return home.Probe(ctx)
 		}
 		return nil
 	})
@@ -142,25 +141,25 @@ func withTables(ctx context.Context, p *wire.PersistentInstance, at sqlstore.Ser
 // ProbeBucket returns why the bodies of a bucket cannot be reached, or nil. It keeps the description in a folder up to date.
 func (s *Service) ProbeBucket(ctx context.Context, p *wire.PersistentInstance) error {
 	home, err := s.homeOf(p)
-	if err != nil || home == nil || (isNew(p) && p.Status.Adoption == "") {
+	if err != nil || home == nil || (folders.IsNew(p) && p.Status.Adoption == "") {
 		return err
 	}
 
-	if folder, isStore := home.(*storeFolder); isStore {
-		return s.cfg.Stores.probe(ctx, p.Bodies.Identity, folder)
+	if folder, isStore := home.(*s3store.Folder); isStore {
+		return s.stores.Probe(ctx, p.Bodies.Identity, folder)
 	}
-	if err := home.probe(ctx); err != nil || isNew(p) {
+	if err := home.Probe(ctx); err != nil || folders.IsNew(p) {
 		return err
 	}
 
-	s.ClaimFolder(p)
+	s.folders.ClaimFolder(p)
 	return nil
 }
 
 // ProbeDatabase returns an error if an external database has lost the stamp of a bucket that has been
 // ready. Connections that are open do not check it again. A database that does not answer is no error here.
 func (s *Service) ProbeDatabase(ctx context.Context, p *wire.PersistentInstance, at sqlstore.Server) error {
-	if p.External == nil || isNew(p) || p.Status.Adoption != "" {
+	if p.External == nil || folders.IsNew(p) || p.Status.Adoption != "" {
 		return nil
 	}
 
@@ -174,7 +173,7 @@ func (s *Service) ProbeDatabase(ctx context.Context, p *wire.PersistentInstance,
 	}
 
 	remedy := "restore that database"
-	if dir := s.Dir(p); dir != nil {
+	if dir := s.folders.Dir(p); dir != nil {
 		remedy += ". If you have no copy of it, run " + dir.RebuildCommand()
 	}
 	return wire.Errorf(wire.CodeUnavailable, "its external database %q was emptied or replaced: %s", at.Database, remedy)

@@ -17,6 +17,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/persistent/bodies"
 	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/folders"
+	"github.com/framedb/framedb/internal/persistent/buckets/members"
 	"github.com/framedb/framedb/internal/persistent/sqlstore"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/internal/test/testkit/buckettest"
@@ -39,10 +41,10 @@ type trio struct {
 
 // trioNode is one member, which the others reach without a network.
 type trioNode struct {
-	*buckets.Dir
+	*folders.Dir
 	name    wire.NodeName
 	service *buckets.Service
-	keeper  *buckets.Keeper
+	keeper  *members.Keeper
 
 	isDown atomic.Bool
 	// onOutage is called when a call finds the node down. It may be nil.
@@ -74,7 +76,7 @@ func (n *trioNode) Open(ctx context.Context, s bodies.Section) (io.ReadCloser, e
 	return n.Dir.Open(ctx, s)
 }
 
-func (n *trioNode) restart() { n.keeper = n.service.NewKeeper(slog.New(slog.DiscardHandler)) }
+func (n *trioNode) restart() { n.keeper = n.service.Members().NewKeeper(slog.New(slog.DiscardHandler)) }
 
 func newTrio(t testing.TB, server *mysqltest.Server) *trio {
 	t.Helper()
@@ -103,10 +105,10 @@ func (b *trio) newNode(name wire.NodeName) *trioNode {
 		Node: name, Dir: b.TempDir(), View: state.New().View, ReceiptsDir: b.TempDir(), Deployment: func() string { return "ours" },
 		Catalogs: func(_ context.Context, _ wire.FrameDBID, f func(bodies.Catalog) error) error { return f(b.catalog) },
 	})}
-	b.Cleanup(n.service.ReleaseFolders)
+	b.Cleanup(n.service.Folders().ReleaseFolders)
 	b.Cleanup(n.service.Close)
 
-	n.Dir = n.service.Dir(rowOfMembers(n))
+	n.Dir = n.service.Folders().Dir(rowOfMembers(n))
 	n.restart()
 	return n
 }

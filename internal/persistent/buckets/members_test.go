@@ -166,7 +166,7 @@ func testDamageNeedsThreeBadCopies(b *trio) {
 
 func (b *trio) check(n *trioNode) wire.BucketCheck {
 	b.Helper()
-	report, err := n.service.Check(b.Context(), b.row(), func(wire.BackupProgress) {})
+	report, err := n.service.Checks().Check(b.Context(), b.row(), func(wire.BackupProgress) {})
 	noError(b, err)
 	return report
 }
@@ -181,7 +181,7 @@ func testCheckReplacesOwnFile(b *trio) {
 	noError(b, b.store.Delete(b.Context(), "deleted", objects.Condition{}))
 	b.sweep()
 
-	quick, err := last.service.CheckQuickly(b.Context(), b.row(), func(wire.BackupProgress) {})
+	quick, err := last.service.Checks().CheckQuickly(b.Context(), b.row(), func(wire.BackupProgress) {})
 	if err != nil || quick.Replaced != 1 || quick.Err() != nil {
 		b.Errorf("got %+v and %v from the quick check, want one replaced file", quick, err)
 	}
@@ -391,7 +391,7 @@ func testFormerFolderWithTheLastCopyStays(b *trio) {
 // moveDisk replaces the first member by a new node that has its folder, with a database in it.
 func (b *trio) moveDisk() (next *trioNode, database string) {
 	former, next := b.nodes[0], b.newNode("n4")
-	former.service.ReleaseFolders()
+	former.service.Folders().ReleaseFolders()
 	noError(b, os.Rename(former.Path(), next.Path()))
 	b.nodes = []*trioNode{next, b.nodes[1], b.nodes[2]}
 
@@ -490,9 +490,9 @@ func TestKeeperIsIncompleteWhileARoundHangs(t *testing.T) {
 			Node: "n1", Dir: t.TempDir(), View: state.New().View,
 			Catalogs: func(_ context.Context, _ wire.FrameDBID, f func(bodies.Catalog) error) error { return f(disk) },
 		})
-		defer service.ReleaseFolders()
+		defer service.Folders().ReleaseFolders()
 
-		keeper, row := service.NewKeeper(slog.New(slog.DiscardHandler)), rowOfMembers(&trioNode{name: "n1"})
+		keeper, row := service.Members().NewKeeper(slog.New(slog.DiscardHandler)), rowOfMembers(&trioNode{name: "n1"})
 		wantComplete := func(want bool) {
 			t.Helper()
 			if got := keeper.Files(); (got.Lacks == "") != want {

@@ -38,11 +38,11 @@ func TestOnlyCopyIsSeenAtOnce(t *testing.T) {
 			raft := storetest.New()
 			service := buckets.New(buckets.Config{Node: "n1", Dir: filepath.Join(t.TempDir(), "bodies"), View: raft.View})
 			t.Cleanup(service.Close)
-			if service.MayHaveOnlyCopy() {
+			if service.Folders().MayHaveOnlyCopy() {
 				t.Error("got true without a folder, want false")
 			}
 
-			dir := service.Dir(rowOn("n1"))
+			dir := service.Folders().Dir(rowOn("n1"))
 			err := dir.Create()
 			if err == nil && c.damage != nil {
 				err = c.damage(filepath.Join(dir.Path(), "bucket"))
@@ -57,7 +57,7 @@ func TestOnlyCopyIsSeenAtOnce(t *testing.T) {
 				raft.Must(t, state.CreateStorage{ID: row.ID, Spec: row.StorageSpec, Password: "its-own-password"})
 			}
 
-			if got := service.MayHaveOnlyCopy(); got != c.want {
+			if got := service.Folders().MayHaveOnlyCopy(); got != c.want {
 				t.Errorf("got %v, want %v", got, c.want)
 			}
 		})

@@ -15,6 +15,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/persistent/bodies"
 	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/folders"
 	"github.com/framedb/framedb/internal/persistent/sqlstore"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/raftstore/state"
@@ -39,9 +40,9 @@ func newClaimant(t *testing.T, disk, deployment string, node wire.NodeName) *cla
 // newCreator returns a stopped agent that has created a folder with one body.
 func newCreator(t *testing.T) *claimant {
 	c := newClaimant(t, t.TempDir(), "first", "n1")
-	noError(t, c.Dir(c.row).Create())
-	noError(t, writeNoise(t, c.Dir(c.row)))
-	c.ClaimFolder(c.row)
+	noError(t, c.Folders().Dir(c.row).Create())
+	noError(t, writeNoise(t, c.Folders().Dir(c.row)))
+	c.Folders().ClaimFolder(c.row)
 	c.stop()
 	return c
 }
@@ -57,7 +58,7 @@ func (c *claimant) start() {
 
 func (c *claimant) stop() {
 	c.Close()
-	c.ReleaseFolders()
+	c.Folders().ReleaseFolders()
 }
 
 func (c *claimant) restart() {
@@ -68,13 +69,15 @@ func (c *claimant) restart() {
 // adopt replaces former, which may be nil.
 func (c *claimant) adopt(former *wire.PersistentInstance) {
 	c.t.Helper()
-	folder, err := c.FindFolder(c.row.ID, "")
+	folder, err := c.Folders().FindFolder(c.row.ID, "")
 	noError(c.t, err)
-	noError(c.t, c.BeginAdoption(folder, former))
-	c.ClaimFolder(c.row)
+	noError(c.t, c.Folders().BeginAdoption(folder, former))
+	c.Folders().ClaimFolder(c.row)
 }
 
-func (c *claimant) pathOf(name string) string { return filepath.Join(c.Dir(c.row).Path(), name) }
+func (c *claimant) pathOf(name string) string {
+	return filepath.Join(c.Folders().Dir(c.row).Path(), name)
+}
 
 func (c *claimant) description() string {
 	c.t.Helper()
@@ -96,19 +99,19 @@ func (c *claimant) refuseDescriptions() {
 
 func (c *claimant) wantServes() {
 	c.t.Helper()
-	noError(c.t, c.HoldFolder(c.row))
-	c.ClaimFolder(c.row)
-	noError(c.t, c.CheckOwner(c.row))
-	noError(c.t, c.Dir(c.row).Probe())
+	noError(c.t, c.Folders().HoldFolder(c.row))
+	c.Folders().ClaimFolder(c.row)
+	noError(c.t, c.Folders().CheckOwner(c.row))
+	noError(c.t, c.Folders().Dir(c.row).Probe())
 }
 
 // wantLeavesAlone tries each way to use or change the folder.
 func (c *claimant) wantLeavesAlone(why string) {
 	c.t.Helper()
-	ctx, dir, before := c.t.Context(), c.Dir(c.row), c.description()
+	ctx, dir, before := c.t.Context(), c.Folders().Dir(c.row), c.description()
 
 	for _, err := range []error{
-		c.CheckOwner(c.row), c.HoldFolder(c.row), c.CheckRemoval(c.row), c.ProbeBucket(ctx, c.row),
+		c.Folders().CheckOwner(c.row), c.Folders().HoldFolder(c.row), c.CheckRemoval(c.row), c.ProbeBucket(ctx, c.row),
 		c.PrepareBucket(ctx, c.row, sqlstore.Server{}), c.RemoveBucket(ctx, c.row, nil),
 		dir.Write(ctx, bodies.Name{2}, nil, 0), dir.Remove(ctx, []bodies.Name{{1}}), dir.WriteRecord(ctx, bodies.Name{1}, nil),
 		dir.CheckRebuild(), dir.BeginRebuild(""), dir.Destroy(),
@@ -116,7 +119,7 @@ func (c *claimant) wantLeavesAlone(why string) {
 		wantWords(c.t, err, wire.CodeUnavailable, why)
 		wantWords(c.t, err, wire.CodeUnavailable, "framedb bucket remove corpus --keep-data")
 	}
-	c.KeepFolder(c.row)
+	c.Folders().KeepFolder(c.row)
 
 	if got := c.description(); got != before {
 		c.t.Errorf("got the description %s, want %s", got, before)
@@ -180,13 +183,13 @@ func TestFolderIsGivenUpByAnAgentWhoseLockHasFailed(t *testing.T) {
 	former := newCreator(t)
 	former.start()
 	former.wantServes()
-	opened := former.Dir(former.row)
+	opened := former.Folders().Dir(former.row)
 
 	noError(t, os.Remove(former.pathOf("lock")))
 	newClaimant(t, former.disk, "second", "n1").adopt(nil)
 
 	wantWords(t, opened.Remove(t.Context(), []bodies.Name{{1}}), wire.CodeUnavailable, "has adopted")
-	wantWords(t, former.HoldFolder(former.row), wire.CodeUnavailable, "has adopted")
+	wantWords(t, former.Folders().HoldFolder(former.row), wire.CodeUnavailable, "has adopted")
 	former.wantLeavesAlone("has adopted")
 }
 
@@ -267,14 +270,14 @@ func TestFolderStaysWithAnAdopterOfFormat7ThatRestartsForItsUpgrade(t *testing.T
 	noError(t, os.RemoveAll(former.receipts))
 
 	heir := newClaimant(t, former.disk, "second", "n1")
-	noError(t, heir.HoldFolder(heir.row)) // it locks, and writes no claim
+	noError(t, heir.Folders().HoldFolder(heir.row)) // it locks, and writes no claim
 	former.start()
-	wantWords(t, former.HoldFolder(former.row), wire.CodeUnavailable, "has locked")
+	wantWords(t, former.Folders().HoldFolder(former.row), wire.CodeUnavailable, "has locked")
 
 	heir.stop()
 	former.restart()
 	former.wantLeavesAlone("has adopted")
-	if !buckets.IsAnothers(former.pathOf(""), former.receipts) {
+	if !folders.IsAnothers(former.pathOf(""), former.receipts) {
 		t.Error("the former agent's data directory would be deleted with the folder")
 	}
 
@@ -285,7 +288,7 @@ func TestFolderStaysWithAnAdopterOfFormat7ThatRestartsForItsUpgrade(t *testing.T
 func TestFolderInSQLiteHasADescriptionThatFormat7Refuses(t *testing.T) {
 	t.Parallel()
 	c := newCreator(t)
-	noError(t, os.Mkdir(c.pathOf(buckets.SQLiteFolder), 0o700))
+	noError(t, os.Mkdir(c.pathOf(folders.SQLiteFolder), 0o700))
 
 	c.start()
 	c.wantServes()
@@ -307,7 +310,7 @@ func TestFolderThatHangsHoldsUpOneCaller(t *testing.T) {
 	var looking sync.WaitGroup
 	var isOpen atomic.Bool
 	looking.Go(func() {
-		testkit.Try(testkit.PollTimeout, testkit.Holds(func() bool { return c.CheckOwner(c.row) != nil || isOpen.Load() }))
+		testkit.Try(testkit.PollTimeout, testkit.Holds(func() bool { return c.Folders().CheckOwner(c.row) != nil || isOpen.Load() }))
 	})
 
 	writer, err := os.OpenFile(pipe, os.O_WRONLY, 0) // it returns when that caller reads
@@ -322,7 +325,7 @@ func TestFolderThatHangsHoldsUpOneCaller(t *testing.T) {
 		defer close(answered)
 		start := time.Now()
 		testkit.Try(testkit.PollTimeout, testkit.Holds(func() bool {
-			return c.CheckOwner(c.row) == nil && time.Since(start) > 2*time.Second // beyond the age of a verdict
+			return c.Folders().CheckOwner(c.row) == nil && time.Since(start) > 2*time.Second // beyond the age of a verdict
 		}))
 	}()
 	select {
@@ -337,10 +340,10 @@ func TestFolderIsTakenOverByABucketThatIsCreatedAgain(t *testing.T) {
 	former := newCreator(t)
 	heir := newClaimant(t, former.disk, "second", "n1")
 	heir.row.External, heir.row.Status = &wire.ExternalStorage{}, wire.StorageStatus{Phase: wire.PhaseRemoving}
-	wantWords(t, heir.HoldFolder(heir.row), wire.CodeUnavailable, "has adopted")
+	wantWords(t, heir.Folders().HoldFolder(heir.row), wire.CodeUnavailable, "has adopted")
 
 	heir.row.Status.Phase = wire.PhaseCreating
-	heir.ClaimFolder(heir.row)
+	heir.Folders().ClaimFolder(heir.row)
 	heir.row.Status = wire.StorageStatus{Phase: wire.PhaseReady, ObservedGeneration: 1}
 	heir.wantServes()
 
@@ -368,7 +371,7 @@ func TestIsAnothersFollowsTheLastClaim(t *testing.T) {
 	want := func(step string, ofFormer, ofHeir bool) {
 		t.Helper()
 		folder := former.pathOf("")
-		if a, b := buckets.IsAnothers(folder, former.receipts), buckets.IsAnothers(folder, heir.receipts); a != ofFormer || b != ofHeir {
+		if a, b := folders.IsAnothers(folder, former.receipts), folders.IsAnothers(folder, heir.receipts); a != ofFormer || b != ofHeir {
 			t.Errorf("%s: got %v and %v, want %v and %v", step, a, b, ofFormer, ofHeir)
 		}
 	}

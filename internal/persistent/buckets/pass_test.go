@@ -15,6 +15,7 @@ import (
 	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/persistent/bodies"
 	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/cache"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/internal/test/testkit/apitest"
 	"github.com/framedb/framedb/internal/test/testkit/buckettest"
@@ -108,7 +109,7 @@ func TestPasserPassesNoFileThatItsRecipientCouldChange(t *testing.T) {
 	info, err := store.Put(t.Context(), "clip", bytes.NewReader(contentOf("clip")), objects.PutOptions{})
 	noError(t, err)
 
-	stranger := a.Buckets.Passer("corpus", &buckets.Recipient{User: uint32(os.Getuid()) + 1, Groups: []uint32{}})
+	stranger := a.Buckets.Cache().Passer("corpus", &cache.Recipient{User: uint32(os.Getuid()) + 1, Groups: []uint32{}})
 	name := files.NameOf(t, "clip")
 	for mode, wantFile := range map[os.FileMode]bool{0o444: true, 0o446: false} {
 		noError(t, os.Chmod(files.PathOf(t, "clip"), mode))

@@ -21,13 +21,13 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/persistent/bodies"
-	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/folders"
 	"github.com/framedb/framedb/internal/test/testkit/buckettest"
 	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
 )
 
 // sparseFiles fills a bucket's folder quickly: its bodies are holes, and it syncs nothing.
-type sparseFiles struct{ *buckets.Dir }
+type sparseFiles struct{ *folders.Dir }
 
 func (s sparseFiles) Write(_ context.Context, name bodies.Name, r io.Reader, size int64) error {
 	path := filepath.Join(s.Path(), name.String()[:2], name.String())
@@ -41,7 +41,7 @@ func (s sparseFiles) WriteRecord(_ context.Context, name bodies.Name, record []b
 }
 
 // withSparseFiles returns a bucket with a new database, whose bodies go into dir.
-func withSparseFiles(t testing.TB, server *mysqltest.Server, dir *buckets.Dir) *buckettest.Bucket {
+func withSparseFiles(t testing.TB, server *mysqltest.Server, dir *folders.Dir) *buckettest.Bucket {
 	return buckettest.New(t, server, func(b *bodies.Bucket) { b.Store, b.Recorder = sparseFiles{dir}, sparseFiles{dir} })
 }
 
@@ -56,7 +56,7 @@ func putSparse(ctx context.Context, store *objects.Store, key objects.Key) error
 func BenchmarkRebuild(b *testing.B) {
 	server := mysqltest.Start(b)
 	source := buckettest.New(b, server)
-	_, err := buckets.WriteRecords(b.Context(), source.Catalog, source.Dir)
+	_, err := folders.WriteRecords(b.Context(), source.Catalog, source.Dir)
 	noError(b, err)
 
 	add, stored := multiplier(b, source), 1
@@ -96,7 +96,7 @@ func multiplier(b *testing.B, source *buckettest.Bucket) func() error {
 	}
 }
 
-func measureRebuild(b *testing.B, server *mysqltest.Server, dir *buckets.Dir, count int) {
+func measureRebuild(b *testing.B, server *mysqltest.Server, dir *folders.Dir, count int) {
 	var memory runtime.MemStats
 	var peak uint64
 	sample := func(int64) {
@@ -106,7 +106,7 @@ func measureRebuild(b *testing.B, server *mysqltest.Server, dir *buckets.Dir, co
 
 	at := buckettest.ServerOf(b, buckettest.NewDatabase(b, server))
 	start, agent, database := time.Now(), processorTime(b, os.Getpid()), processorTime(b, server.PID())
-	noError(b, buckets.Rebuild(b.Context(), rowOn("n1"), dir, at, nil, sample, func(report wire.BucketRebuild) error {
+	noError(b, folders.Rebuild(b.Context(), rowOn("n1"), dir, at, nil, sample, func(report wire.BucketRebuild) error {
 		if sample(0); report.Objects != int64(count) {
 			return fmt.Errorf("got %+v, want %d objects", report, count)
 		}

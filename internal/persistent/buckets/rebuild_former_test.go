@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/persistent/buckets"
 	"github.com/framedb/framedb/internal/persistent/sqlstore"
 	"github.com/framedb/framedb/internal/test/testkit/buckettest"
 )
@@ -25,7 +26,7 @@ func testRebuildWaitsForTheFormerDatabase(r recorded) {
 			}
 			return sqlstore.Former{Server: buckettest.ServerOf(r, r.DSN), Close: func() {}}, obstacle
 		})
-		return r.Dir.CompleteRebuild(r.Context(), rowOn("n1"), buckettest.ServerOf(r, dsn), opener, func(int64) {})
+		return buckets.CompleteRebuild(r.Context(), rowOn("n1"), r.Dir, buckettest.ServerOf(r, dsn), opener, func(int64) {})
 	}
 
 	// After a crash, the agent finds nothing to set aside.

@@ -15,15 +15,15 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/persistent/bodies"
-	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/folders"
 	"github.com/framedb/framedb/internal/persistent/sqlstore"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/internal/test/testkit/buckettest"
 )
 
-func rebuildInto(t testing.TB, dsn string, dir *buckets.Dir) (report wire.BucketRebuild, err error) {
+func rebuildInto(t testing.TB, dsn string, dir *folders.Dir) (report wire.BucketRebuild, err error) {
 	t.Helper()
-	err = buckets.Rebuild(t.Context(), rowOn("n1"), dir, buckettest.ServerOf(t, dsn), nil, func(int64) {}, func(got wire.BucketRebuild) error {
+	err = folders.Rebuild(t.Context(), rowOn("n1"), dir, buckettest.ServerOf(t, dsn), nil, func(int64) {}, func(got wire.BucketRebuild) error {
 		report = got
 		return nil
 	})
@@ -174,7 +174,7 @@ func testInterruptedRebuild(r recorded) {
 	interrupt := func(wire.BucketRebuild) error { return context.Canceled }
 
 	for _, ctx := range []context.Context{afterABatch, r.Context()} {
-		err := buckets.Rebuild(ctx, rowOn("n1"), r.Dir, buckettest.ServerOf(r, dsn), nil, func(int64) { cancel() }, interrupt)
+		err := folders.Rebuild(ctx, rowOn("n1"), r.Dir, buckettest.ServerOf(r, dsn), nil, func(int64) { cancel() }, interrupt)
 		if err == nil {
 			r.Fatal("got no error from an interrupted rebuild")
 		}

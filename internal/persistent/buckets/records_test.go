@@ -19,6 +19,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/persistent/bodies"
 	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/checks"
+	"github.com/framedb/framedb/internal/persistent/buckets/folders"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/internal/test/testkit/buckettest"
 	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
@@ -187,13 +189,13 @@ func testPutOutlivesARefusedRecord(r recorded) {
 
 func (r recorded) writeRecords(want int) {
 	r.Helper()
-	if got, err := buckets.WriteRecords(r.Context(), r.Catalog, r.Dir); got != want || err != nil {
+	if got, err := folders.WriteRecords(r.Context(), r.Catalog, r.Dir); got != want || err != nil {
 		r.Fatalf("got %d written records and %v, want %d", got, err, want)
 	}
 }
 
 // startMonitor returns the Monitor of the bucket's owner, which also writes the bodies from now on.
-func (r recorded) startMonitor(raft *storetest.Store) *buckets.Monitor {
+func (r recorded) startMonitor(raft *storetest.Store) *checks.Monitor {
 	row := rowOn("n1")
 	row.NodeTag, row.Exclusive = "t", true
 	raft.Must(r, state.RegisterNode{Node: wire.Node{Name: "n1", Address: "127.0.0.1:1", Tags: []wire.NodeTag{"t"}}})
@@ -212,8 +214,8 @@ func (r recorded) startMonitor(raft *storetest.Store) *buckets.Monitor {
 	})
 	r.Cleanup(service.Close)
 
-	r.hooks.Store, r.recorder.Recorder = service.Dir(row), service.Dir(row)
-	return buckets.NewMonitor(service, prometheus.NewRegistry(), slog.New(slog.DiscardHandler))
+	r.hooks.Store, r.recorder.Recorder = service.Folders().Dir(row), service.Folders().Dir(row)
+	return checks.NewMonitor(service.Checks(), prometheus.NewRegistry(), slog.New(slog.DiscardHandler))
 }
 
 func testOwnerWritesMissingRecords(r recorded) {

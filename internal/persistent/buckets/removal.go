@@ -7,6 +7,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/persistent/bodies"
+	"github.com/framedb/framedb/internal/persistent/buckets/folders"
 	"github.com/framedb/framedb/internal/persistent/sqlstore"
 )
 
@@ -15,6 +16,8 @@ const (
 	removalSlice = 20 * time.Second
 	// removalTimeout ends an attempt while its round can still report why.
 	removalTimeout = 90 * time.Second
+	// checkTimeout limits one look at a marker or a stamp.
+	checkTimeout = 10 * time.Second
 )
 
 // errUnfinished ends a round of a removal that makes progress.
@@ -30,6 +33,26 @@ func IsUnfinished(err error) bool {
 //
 // Errors: ErrNotFound if nothing is left of a server of FrameDB's own.
 type Database = func(ctx context.Context) (sqlstore.Server, error)
+
+// Abandoner is the driver of a database in a folder.
+type Abandoner interface {
+	// AbandonStorage ends what this agent has started in a folder that is another agent's now. It may be repeated.
+	AbandonStorage(ctx context.Context, id wire.FrameDBID) error
+}
+
+// CheckRemoval returns an ErrUnavailable unless this agent can see that no other has adopted a folder.
+// A bucket that was never ready has its own rules for what it cannot read.
+func (s *Service) CheckRemoval(p *wire.PersistentInstance) error {
+	dir := s.folders.Dir(p)
+	if dir == nil {
+		return nil
+	}
+
+	if err := dir.ProbeDescription(); err != nil && !folders.IsNew(p) {
+		return stuckRemoval(p, err)
+	}
+	return dir.CheckOwner()
+}
 
 // RemoveBucket deletes the bodies of a bucket, and the tables of an external database. It returns
 // an error until all is gone, and may be interrupted at any point. If the bucket's node is gone,
@@ -51,7 +74,7 @@ func (s *Service) remove(ctx context.Context, p *wire.PersistentInstance, databa
 	switch {
 	case err == nil || err == errUnfinished:
 		return err
-	case isNew(p) && !r.hasBegun && ctx.Err() == nil:
+	case folders.IsNew(p) && !r.hasBegun && ctx.Err() == nil:
 		return nil // it has no data of its own, and a wrong address must not keep it for ever
 	}
 	return stuckRemoval(p, err)
@@ -88,7 +111,7 @@ func (r *removal) run(ctx context.Context, database Database) error {
 		switch {
 		case found.Claim == bodies.Unclaimed, found.Claim == bodies.Foreign:
 			return r.withoutDatabase(ctx)
-		case isNew(r.row) && !r.hasBegun && (found.HasObjects || found.HasBodies):
+		case folders.IsNew(r.row) && !r.hasBegun && (found.HasObjects || found.HasBodies):
 			return nil // an attempt to create a bucket again has failed, and the data waits for the next
 		}
 		return r.withDatabase(ctx, tables, found)
@@ -101,19 +124,18 @@ func (r *removal) withoutDatabase(ctx context.Context) error {
 		return r.removeFiles()
 	}
 
-	folder, err := r.service.storeFolder(r.row)
+	folder, err := r.service.stores.FolderOf(r.row)
 	if err != nil {
 		return err
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	isMarked, err := folder.isMarked(ctx)
+	isMarked, err := folder.IsMarked(ctx)
 	if err != nil || !isMarked {
 		return err
 	}
-	return wire.Errorf(wire.CodeUnavailable, "its database is lost, and only that knows the bodies below %s/%s in store %s",
-		folder.client.Bucket, folder.prefix, folder.store)
+	return wire.Errorf(wire.CodeUnavailable, "its database is lost, and only that knows the bodies below %s", folder.Location())
 }
 
 func (r *removal) withDatabase(ctx context.Context, tables bodies.Tables, found bodies.Contents) error {
@@ -138,22 +160,16 @@ func (r *removal) begin(ctx context.Context, tables bodies.Tables) error {
 
 // removeFiles keeps the bodies that a bucket which was never ready has found in its folder.
 func (r *removal) removeFiles() error {
-	dir := r.service.Dir(r.row)
-	if dir == nil || (isNew(r.row) && !r.hasBegun && dir.hasBodies()) {
+	dir := r.service.folders.Dir(r.row)
+	if dir == nil || (folders.IsNew(r.row) && !r.hasBegun && dir.HasBodies()) {
 		return nil
 	}
 
-	// The lock keeps an adopter away until the marker is gone. NFS could not delete the folder of an open file.
-	if err := dir.destroy(func() { r.service.letGo(dir.path) }); err != nil {
-		return err
-	}
-
-	r.service.receipts.remove(dir.path)
-	return nil
+	return r.service.folders.Discard(dir)
 }
 
 func (r *removal) emptyStore(ctx context.Context, tables bodies.Tables, found bodies.Contents) error {
-	folder, err := r.service.storeFolder(r.row)
+	folder, err := r.service.stores.FolderOf(r.row)
 	if err != nil {
 		return err
 	}
@@ -161,9 +177,9 @@ func (r *removal) emptyStore(ctx context.Context, tables bodies.Tables, found bo
 	// Nothing changes before the store has answered, so a bucket whose data is kept is still whole.
 	limited, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	isMarked, err := folder.isMarked(limited)
+	isMarked, err := folder.IsMarked(limited)
 	if err == nil && !isMarked && found.HasBodies {
-		err = folder.probe(limited)
+		err = folder.Probe(limited)
 	}
 	if err != nil {
 		return err
@@ -172,13 +188,13 @@ func (r *removal) emptyStore(ctx context.Context, tables bodies.Tables, found bo
 	if err := r.begin(ctx, tables); err != nil {
 		return err
 	}
-	if err := r.removeBodies(ctx, tables, folder.watched()); err != nil {
+	if err := r.removeBodies(ctx, tables, folder.Watched()); err != nil {
 		return err
 	}
 
 	limited, cancel = context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	return folder.unmark(limited)
+	return folder.Unmark(limited)
 }
 
 func (r *removal) removeBodies(ctx context.Context, tables bodies.Tables, store bodies.Store) error {

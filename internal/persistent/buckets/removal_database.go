@@ -6,6 +6,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/persistent/bodies"
+	"github.com/framedb/framedb/internal/persistent/buckets/folders"
 	"github.com/framedb/framedb/internal/persistent/sqlstore"
 )
 
@@ -27,14 +28,14 @@ func (s *Service) FateOfDatabase(ctx context.Context, p *wire.PersistentInstance
 	found, err := inspect(ctx, p, running)
 
 	switch {
-	case err != nil && isNew(p):
-		dir := s.Dir(p)
-		return deleteIf(isLabeled && (dir == nil || !dir.hasBodies()))
+	case err != nil && folders.IsNew(p):
+		dir := s.folders.Dir(p)
+		return deleteIf(isLabeled && (dir == nil || !dir.HasBodies()))
 	case err != nil && !isLabeled && !errors.Is(err, wire.ErrForbidden):
 		return SetAside // a damaged database of format 6 must not block the name
 	case err != nil, found.Claim == bodies.Unclaimed:
 		return deleteIf(isLabeled)
-	case found.Claim == bodies.Own && isNew(p):
+	case found.Claim == bodies.Own && folders.IsNew(p):
 		return deleteIf(!found.HasObjects && !found.HasBodies) // they are from before it was created again
 	}
 	return deleteIf(found.Claim != bodies.Foreign)

@@ -104,7 +104,7 @@ func TestRemovalKeepsTheStoppedDatabaseOfBodiesThatItKeeps(t *testing.T) {
 	service, row := buckets.New(buckets.Config{Node: "n1", Dir: t.TempDir()}), rowOn("n1")
 	row.Status = wire.StorageStatus{}
 
-	dir := service.Dir(row)
+	dir := service.Folders().Dir(row)
 	noError(t, dir.Create())
 	noError(t, os.WriteFile(filepath.Join(dir.Path(), "00", bodies.Name{}.String()), nil, 0o444))
 

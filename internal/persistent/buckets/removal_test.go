@@ -119,7 +119,7 @@ func TestStoreBucketIsRemovedAndCreatedAgain(t *testing.T) {
 
 		noError(t, b.remove())
 		noError(t, b.remove())
-		wantErrorCode(t, "the folder", b.service.Dir(&b.row).Probe(), wire.CodeUnavailable)
+		wantErrorCode(t, "the folder", b.service.Folders().Dir(&b.row).Probe(), wire.CodeUnavailable)
 		if got := b.count("SELECT COUNT(*) FROM information_schema.schemata WHERE schema_name LIKE 'framedb_corpus%'"); got != 0 {
 			t.Errorf("got %d databases, want none", got)
 		}

@@ -4,27 +4,33 @@ package buckets
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"net"
-	"net/http"
-	"path/filepath"
-	"sync"
+	"os"
 	"time"
 
+	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/lib/buffers"
-	"github.com/framedb/framedb/internal/lib/hang"
 	"github.com/framedb/framedb/internal/lib/peerauth"
 	"github.com/framedb/framedb/internal/lib/units"
 	"github.com/framedb/framedb/internal/persistent/bodies"
+	"github.com/framedb/framedb/internal/persistent/buckets/cache"
+	"github.com/framedb/framedb/internal/persistent/buckets/checks"
+	"github.com/framedb/framedb/internal/persistent/buckets/folders"
+	"github.com/framedb/framedb/internal/persistent/buckets/members"
+	"github.com/framedb/framedb/internal/persistent/buckets/moves"
+	"github.com/framedb/framedb/internal/persistent/buckets/peers"
+	"github.com/framedb/framedb/internal/persistent/buckets/s3store"
 	"github.com/framedb/framedb/internal/persistent/lag"
 	"github.com/framedb/framedb/internal/persistent/links"
 	"github.com/framedb/framedb/internal/persistent/objectcache"
 	"github.com/framedb/framedb/internal/persistent/sqlstore"
-	"github.com/framedb/framedb/internal/persistent/unreadable"
 	"github.com/framedb/framedb/raftstore/state"
 )
+
+// spareLife is the result of bodies.Bucket.SpareLife.
+const spareLife = 5 * time.Second
 
 // Config configures a Service.
 type Config struct {
@@ -44,7 +50,7 @@ type Config struct {
 	// IsIdle reports whether periodic work may skip a bucket. Nil skips none.
 	IsIdle func(*wire.PersistentInstance) bool
 	// Stores may be nil.
-	Stores *Stores
+	Stores *s3store.Clients
 	// Prover identifies this agent to the others.
 	Prover *peerauth.Prover
 	// Dial connects to another agent's API.
@@ -71,68 +77,64 @@ type Config struct {
 	Logger  *slog.Logger
 }
 
-// Service is safe for concurrent use.
+// Service joins the parts of this node's buckets. It is safe for concurrent use.
 type Service struct {
-	cfg      Config
-	peers    *peerauth.Transport
-	buffers  buffers.Pool
-	verified verified
-	holds    holds
-	links    *links.Service
-	judge    unreadable.Judge // of bodies, by their bucket's identity
+	cfg Config
 
-	verifications, fetches *flights
-	disk                   hang.Guard
-
-	incoming         incoming
-	unrecorded       unrecorded
-	folderSyncs      folderSyncs
-	damagedDatabases damagedDatabases
-	ownership
-	// refused has the IDs of the buckets whose stores have failed to take a body.
-	refused sync.Map
-	// unsynced has an *unsynced for the path of each folder.
-	unsynced sync.Map
-	// moveProgress has a *moveProgress for the ID of each bucket that moves.
-	moveProgress sync.Map
+	folders *folders.Service
+	stores  *s3store.Service
+	peers   *peers.Client
+	links   *links.Service
+	cache   *cache.Service
+	checks  *checks.Service
+	members *members.Service
+	moves   *moves.Service
 }
-
-const (
-	// dialTimeout limits one attempt to connect to another agent.
-	dialTimeout = 3 * time.Second
-	// maxIdle is how many idle connections to each agent are kept, and idleTimeout for how long.
-	maxIdle     = maxFetches
-	idleTimeout = time.Minute
-)
-
-func noDiskLimit() (minFree int64, whyFull string) { return 0, "" }
 
 // New returns a Service; it starts nothing.
 func New(cfg Config) *Service {
-	if cfg.DiskLimit == nil {
-		cfg.DiskLimit = noDiskLimit
-	}
+	s, pool := &Service{cfg: cfg}, new(buffers.Pool)
 
-	s := &Service{cfg: cfg, disk: hang.Guard{Limit: diskLimit}}
-	s.peers = &peerauth.Transport{Prover: cfg.Prover, Next: &http.Transport{
-		DialContext: s.dial, MaxIdleConnsPerHost: maxIdle, IdleConnTimeout: idleTimeout, DisableCompression: true,
-		ExpectContinueTimeout: 2 * stallLimit, // the watchdog comes first
-	}}
-	s.verifications, s.fetches = newFlights(maxVerifications), newFlights(maxFetches)
-	s.holds.byKey = map[holdKey]*hold{}
-	s.links = s.newLinks()
-	s.receipts = receipts(cfg.ReceiptsDir)
+	s.folders = folders.New(folders.Config{
+		Node: cfg.Node, Dir: cfg.Dir, DiskLimit: cfg.DiskLimit, View: cfg.View, Deployment: cfg.Deployment,
+		ReceiptsDir: cfg.ReceiptsDir, AddrFlag: cfg.AddrFlag, Cache: cfg.Cache, Catalogs: cfg.Catalogs,
+		Buffers: pool, Logger: cfg.Logger,
+	})
+	s.stores = s3store.New(cfg.Node, cfg.View, cfg.Stores)
+	s.peers = peers.New(peers.Config{View: cfg.View, Prover: cfg.Prover, Dial: cfg.Dial, Buffers: pool, MaxIdle: cache.MaxFetches})
+
+	s.links = links.New(links.Config{
+		Node: cfg.Node, View: cfg.View, Origins: cfg.Origins, Catalogs: cfg.Catalogs, Logger: cfg.Logger,
+		Send: s.peers.Send, AddrFlag: cfg.AddrFlag, Alive: cfg.Alive, Raft: cfg.Raft, IsIdle: s.IsIdle,
+		Cached: func(ctx context.Context, id wire.FrameDBID, info objects.Info, changed int64) *os.File {
+			return s.cache.CachedLinked(ctx, id, info, changed) // s.cache is set before the first call
+		},
+	})
+	s.cache = cache.New(cache.Config{
+		Node: cfg.Node, View: cfg.View, Catalogs: cfg.Catalogs, Folders: s.folders, Links: s.links, Cache: cfg.Cache, Buffers: pool,
+	})
+
+	s.checks = checks.New(checks.Config{
+		Node: cfg.Node, View: cfg.View, Catalogs: cfg.Catalogs, Folders: s.folders, Stores: s.stores,
+		Members: cfg.Members, IsIdle: s.IsIdle, Probe: s.ProbeBucket,
+	})
+	s.members = members.New(members.Config{
+		Node: cfg.Node, View: cfg.View, Alive: cfg.Alive, Catalogs: cfg.Catalogs, Folders: s.folders, Peers: s.peers, Cache: s.cache,
+	})
+	s.moves = moves.New(moves.Config{
+		Node: cfg.Node, View: cfg.View, Alive: cfg.Alive, Raft: cfg.Raft, Catalogs: cfg.Catalogs, Drain: cfg.Drain,
+		HasMariaDB: cfg.HasMariaDB, Folders: s.folders, Peers: s.peers, Checks: s.checks, Logger: cfg.Logger,
+	})
 	return s
 }
 
 // Close syncs the records, ends the verifications and fetches, and closes the idle connections to other
 // agents and stores.
 func (s *Service) Close() {
-	s.syncRecords()
-	s.fetches.close()
-	s.verifications.close()
-	s.peers.CloseIdleConnections()
-	s.cfg.Stores.close()
+	s.folders.SyncRecords()
+	s.cache.Close()
+	s.peers.Close()
+	s.stores.Close()
 	s.links.Close()
 }
 
@@ -152,12 +154,12 @@ func (s *Service) Catalog(ctx context.Context, id wire.FrameDBID, f func(bodies.
 func (s *Service) BucketOf(id wire.FrameDBID) (*bodies.Bucket, error) {
 	p, found := s.cfg.View().Persistent(id)
 	if !found {
-		return nil, transient("instance %q has just been removed", id)
+		return nil, bodies.Transient("instance %q has just been removed", id)
 	}
-	if IsBeingRebuilt(p) { // connections that are open already would not look at the stamp again
+	if folders.IsBeingRebuilt(p) { // connections that are open already would not look at the stamp again
 		return nil, wire.Errorf(wire.CodeUnavailable, "bucket %s is being rebuilt: framedb bucket list shows the progress", id)
 	}
-	if err := s.CheckOwner(p); err != nil {
+	if err := s.folders.CheckOwner(p); err != nil {
 		return nil, err
 	}
 	return s.Bucket(p)
@@ -173,64 +175,36 @@ func (s *Service) Bucket(p *wire.PersistentInstance) (*bodies.Bucket, error) {
 	}
 
 	bucket := &bodies.Bucket{ID: p.ID, Identity: p.Bodies.Identity, Node: p.Bodies.Node, Limit: Limit(p), Overlay: s.links.Overlay(p.ID)}
-	bucket.CreateIndex, bucket.Judge, bucket.Pages = p.CreateIndex, &s.judge, pages{s, p.ID}
-	bucket.Standbys = pages{s, p.ID}
+	bucket.CreateIndex = p.CreateIndex
+	s.checks.Attach(bucket)
 
 	if p.Bodies.Store == "" { // a store has no records, and each unused version would cost a request
 		bucket.SpareLife = func() time.Duration { return spareLife }
 	}
 
 	if p.HasFilesOnMembers() {
-		var err error
-		bucket.Members, err = s.membersOf(p)
-		bucket.ForcedAt = func() time.Time { return s.currentRow(p).Status.ForcedAt }
-		return bucket, err
+		return bucket, s.members.Attach(bucket, p)
 	}
 
 	switch node := p.Bodies.Node; node {
 	case "":
-		folder, err := s.storeFolder(p)
+		store, err := s.stores.StoreOf(p)
 		if err != nil {
 			return nil, err
 		}
-		folder.onRefusal = func() { s.refused.Store(p.ID, true) }
-		bucket.Store, bucket.Keep = folder.watched(), storeKeep
+		bucket.Store, bucket.Keep = store, s3store.Keep
 		bucket.Lag = lag.NewWaiter(lag.Limit)
 	case s.cfg.Node:
-		dir := s.Dir(p)
+		dir := s.folders.Dir(p)
 		bucket.Store, bucket.Recorder, bucket.Linker = dir, dir, dir
 		bucket.Recorded = dir.Recorded
 	default:
-		peer := s.remoteOf(p, node)
-		bucket.Store, bucket.Recorder, bucket.Linker = peer.watched(), peer, peer
+		peer := s.peers.Dir(p, node)
+		bucket.Store, bucket.Recorder, bucket.Linker = peer.Watched(), peer, peer
 	}
 
-	bucket.Store = s.cached(p, bucket.Store)
+	bucket.Store = s.cache.Wrap(p, bucket.Store)
 	return bucket, nil
-}
-
-// Dir returns the folder of a bucket whose bodies are on this node, and otherwise nil.
-func (s *Service) Dir(p *wire.PersistentInstance) *Dir {
-	if !HasFilesOn(p, s.cfg.Node) {
-		return nil
-	}
-
-	path := filepath.Join(s.cfg.Dir, folderName(p))
-	return &Dir{
-		path:   path,
-		marker: markerOf(p),
-		id:     p.ID, node: s.cfg.Node, limit: s.cfg.DiskLimit, buffers: &s.buffers, cache: s.cfg.Cache,
-		addrFlag: s.cfg.AddrFlag, unrecorded: &s.unrecorded, guard: func() error { return s.checkFolder(p, path) },
-		folderSyncs: &s.folderSyncs, incoming: &s.incoming, isMember: p.HasFilesOnMembers(),
-		unsynced: s.unsyncedOf(path), catalogs: s.cfg.Catalogs,
-	}
-}
-
-func folderName(p *wire.PersistentInstance) string {
-	return fmt.Sprintf("%s.%s", p.ID, p.Bodies.Identity)
-}
-func markerOf(p *wire.PersistentInstance) string {
-	return fmt.Sprintf("%s %s\n", p.ID, p.Bodies.Identity)
 }
 
 // Limit returns the bytes of objects that a bucket may hold, or 0 if it has no size.

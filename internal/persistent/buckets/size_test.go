@@ -151,7 +151,7 @@ func TestDirLeavesTheMinimumFree(t *testing.T) {
 	t.Parallel()
 	row := &wire.PersistentInstance{ID: "corpus"}
 	row.Bodies = &wire.Bodies{Node: "n1", Identity: "0123456789abcdef"}
-	dir := buckets.New(buckets.Config{Node: "n1", Dir: t.TempDir(), DiskLimit: func() (int64, string) { return 1 << 60, "" }}).Dir(row)
+	dir := buckets.New(buckets.Config{Node: "n1", Dir: t.TempDir(), DiskLimit: func() (int64, string) { return 1 << 60, "" }}).Folders().Dir(row)
 	noError(t, dir.Create())
 
 	for _, size := range []int64{bodySize, -1} {

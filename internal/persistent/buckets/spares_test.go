@@ -10,7 +10,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/persistent/bodies"
-	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/checks"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/internal/test/testkit/buckettest"
 )
@@ -86,7 +86,7 @@ func (b busyBucket) wantAnnounced(want int) {
 func (b busyBucket) wantWhole(count int64) {
 	b.Helper()
 	for range 2 {
-		report, err := buckets.Check(b.Context(), b.Catalog, b.Dir, func(wire.BackupProgress) {})
+		report, err := checks.Check(b.Context(), b.Catalog, b.Dir, func(wire.BackupProgress) {})
 		noError(b, err)
 		noError(b, report.Err())
 		if report.Objects != count || report.Strays != 0 {

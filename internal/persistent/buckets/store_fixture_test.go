@@ -13,6 +13,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/persistent/bodies"
 	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/s3store"
 	"github.com/framedb/framedb/internal/persistent/s3client"
 	"github.com/framedb/framedb/internal/persistent/sqlstore"
 	"github.com/framedb/framedb/internal/test/testkit/buckettest"
@@ -58,7 +59,7 @@ func newInStore(t testing.TB, database *mysqltest.Server, withProxy bool) *inSto
 	absent := target
 	absent.Name, absent.Bucket = "absent", "absent"
 
-	stores, err := buckets.NewStores([]s3client.Target{target, absent})
+	stores, err := s3store.NewClients([]s3client.Target{target, absent})
 	noError(t, err)
 	b.service = buckets.New(buckets.Config{Node: "n1", Dir: t.TempDir(), Stores: stores})
 	t.Cleanup(b.service.Close)

@@ -25,7 +25,7 @@ func TestStoreThatLagsDamagesNothing(t *testing.T) {
 	b.proxy.Fail(s3test.Lag(func(string) bool { return true }))
 	ctx, data := t.Context(), testkit.Noise("a", bodies.MaxInline+1)
 
-	noError(t, b.service.CheckStore(ctx, "ceph"))
+	noError(t, b.service.Stores().Check(ctx, "ceph"))
 	store := b.ready()
 	_, err := store.Put(ctx, "a", bytes.NewReader(data), objects.PutOptions{})
 	noError(t, err)
@@ -83,7 +83,7 @@ func TestStoreIsRefusedIfItHidesThatAKeyIsMissing(t *testing.T) {
 		return isDenied
 	})
 
-	wantWords(t, b.service.CheckStore(t.Context(), "ceph"), wire.CodeInvalidArgument, "s3:ListBucket")
+	wantWords(t, b.service.Stores().Check(t.Context(), "ceph"), wire.CodeInvalidArgument, "s3:ListBucket")
 	if got := b.keys(); len(got) != 0 {
 		t.Errorf("got the keys %v, want none", got)
 	}

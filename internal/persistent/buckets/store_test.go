@@ -205,9 +205,9 @@ func TestStoreIsCheckedAndProbed(t *testing.T) {
 	b := newInStore(t, nil, true)
 	ctx := t.Context()
 
-	noError(t, b.service.CheckStore(ctx, "ceph"))
-	wantWords(t, b.service.CheckStore(ctx, "nope"), wire.CodeInvalidArgument, "it has absent, ceph")
-	wantWords(t, b.service.CheckStore(ctx, "absent"), wire.CodeInvalidArgument, "create it first")
+	noError(t, b.service.Stores().Check(ctx, "ceph"))
+	wantWords(t, b.service.Stores().Check(ctx, "nope"), wire.CodeInvalidArgument, "it has absent, ceph")
+	wantWords(t, b.service.Stores().Check(ctx, "absent"), wire.CodeInvalidArgument, "create it first")
 	if got := b.keys(); len(got) != 0 {
 		t.Errorf("got the keys %v, want none", got)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/persistent/bodies"
 	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/folders"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/internal/test/testkit/buckettest"
 )
@@ -22,7 +23,7 @@ func (r recorded) restart() *buckets.Service {
 	})
 	r.Cleanup(service.Close)
 
-	r.Dir = service.Dir(rowOn("n1"))
+	r.Dir = service.Folders().Dir(rowOn("n1"))
 	r.Dir.HoldSyncs()
 	r.hooks.Store, r.recorder.Recorder = r.Dir, r.Dir
 	return service
@@ -70,7 +71,7 @@ func testStopSyncsRecords(r recorded) {
 
 func testUnsyncedRecordsAreBounded(r recorded) {
 	r.restart()
-	for range buckets.MaxUnsynced + 1 {
+	for range folders.MaxUnsynced + 1 {
 		r.must(r.Dir.WriteRecord(r.Context(), bodies.Name{1}, nil))
 	}
 	r.wantUnsynced("beyond the limit", 1)
@@ -122,7 +123,7 @@ func testRemovalNeedsTheSuccessor(r recorded) {
 	})
 	defer service.Close()
 
-	err := service.Dir(rowOn("n1")).Remove(r.Context(), []bodies.Name{replaced})
+	err := service.Folders().Dir(rowOn("n1")).Remove(r.Context(), []bodies.Name{replaced})
 	wantErrorCode(r, "a removal without the database", err, wire.CodeUnavailable)
 	wantBodies(r, r.Bucket, 2)
 }

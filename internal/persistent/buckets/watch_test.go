@@ -14,7 +14,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/persistent/bodies"
-	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/watch"
 	"github.com/framedb/framedb/internal/persistent/sqlstore"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/internal/test/testkit/buckettest"
@@ -44,7 +44,7 @@ func TestWatch(t *testing.T) {
 type watcher struct {
 	t       *testing.T
 	catalog bodies.Catalog
-	req     buckets.WatchRequest
+	req     watch.Request
 }
 
 func newWatcher(t *testing.T, catalog bodies.Catalog, prefix string, existing bool) *watcher {
@@ -52,13 +52,13 @@ func newWatcher(t *testing.T, catalog bodies.Catalog, prefix string, existing bo
 	end()
 
 	isPublic := func(key objects.Key) bool { return !strings.Contains(string(key), "private") }
-	return &watcher{t, catalog, buckets.WatchRequest{Prefix: prefix, Existing: existing, Allows: isPublic, Waiting: ended}}
+	return &watcher{t, catalog, watch.Request{Prefix: prefix, Existing: existing, Allows: isPublic, Waiting: ended}}
 }
 
 func (w *watcher) page() []objects.WatchEntry {
 	w.t.Helper()
 	catalogs := func(_ context.Context, _ wire.FrameDBID, f func(bodies.Catalog) error) error { return f(w.catalog) }
-	page, err := buckets.Watch(w.t.Context(), catalogs, w.req)
+	page, err := watch.Next(w.t.Context(), catalogs, w.req)
 	noError(w.t, err)
 
 	w.req.After = page.Cursor

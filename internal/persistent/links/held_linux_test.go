@@ -10,7 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/cache"
 	"github.com/framedb/framedb/internal/test/testkit"
 )
 
@@ -26,7 +26,7 @@ func TestReadAheadOnANetworkMount(t *testing.T) {
 var aheadText = strings.Repeat("a", 200<<10)
 
 // readAhead links a file, holds it as a worker does, and prefetches it.
-func (fx *fixture) readAhead() (req buckets.LocalRequest, release func()) {
+func (fx *fixture) readAhead() (req cache.LocalRequest, release func()) {
 	fx.Buckets.Links().TakeMountsForRemote()
 	fx.origin.WriteTwins(map[string]string{"a": aheadText, "twin": strings.ToUpper(aheadText)})
 	fx.link()
@@ -36,10 +36,10 @@ func (fx *fixture) readAhead() (req buckets.LocalRequest, release func()) {
 
 	info, err := fx.store.Stat(fx.t.Context(), "photos/a")
 	must(fx.t, err)
-	release = fx.Buckets.Hold(buckets.Version{ID: "corpus", Key: info.Key, Sum: info.Sum, Size: info.Size}, true)
+	release = fx.Buckets.Cache().Hold(cache.Version{ID: "corpus", Key: info.Key, Sum: info.Sum, Size: info.Size}, true)
 
-	req = buckets.LocalRequest{ID: "corpus", Store: fx.store, Key: info.Key, IfMatch: []objects.Sum{info.Sum}}
-	must(fx.t, fx.Buckets.Prefetch(fx.t.Context(), req))
+	req = cache.LocalRequest{ID: "corpus", Store: fx.store, Key: info.Key, IfMatch: []objects.Sum{info.Sum}}
+	must(fx.t, fx.Buckets.Cache().Prefetch(fx.t.Context(), req))
 	return req, release
 }
 
@@ -63,7 +63,7 @@ func readAheadPassesItsDescriptor(fx *fixture) {
 
 	// The second reader gets its own, which stands at the start too.
 	for range 2 {
-		found, err := fx.Buckets.Local(fx.t.Context(), req)
+		found, err := fx.Buckets.Cache().Local(fx.t.Context(), req)
 		must(fx.t, err)
 
 		data, err := io.ReadAll(found.File)
@@ -79,7 +79,7 @@ func readAheadComparesTheInode(fx *fixture) {
 	defer release()
 	fx.origin.Swap("a", "twin")
 
-	found, err := fx.Buckets.Local(fx.t.Context(), req)
+	found, err := fx.Buckets.Cache().Local(fx.t.Context(), req)
 	must(fx.t, err)
 	defer found.File.Close()
 
@@ -92,7 +92,7 @@ func readAheadComparesTheStamp(fx *fixture) {
 	req, release := fx.readAhead()
 	fx.origin.Write("a", strings.ToUpper(aheadText))
 
-	_, err := fx.Buckets.Local(fx.t.Context(), req)
+	_, err := fx.Buckets.Cache().Local(fx.t.Context(), req)
 	wantError(fx.t, err, wire.ErrPrecondition, "")
 
 	release()

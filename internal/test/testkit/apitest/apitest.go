@@ -30,6 +30,7 @@ import (
 	"github.com/framedb/framedb/internal/memory/sentinel"
 	"github.com/framedb/framedb/internal/persistent/bodies"
 	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/s3store"
 	"github.com/framedb/framedb/internal/persistent/links"
 	"github.com/framedb/framedb/internal/persistent/objectcache"
 	"github.com/framedb/framedb/internal/persistent/s3client"
@@ -89,13 +90,13 @@ func StartWith(t testing.TB, configure func(*httpapi.Config)) *API {
 
 // StartWithStores is like StartWith, for an agent with the setting stores. That agent has no
 // cache, which would answer each read in the place of the store.
-func StartWithStores(t testing.TB, stores *buckets.Stores, configure func(*httpapi.Config)) *API {
+func StartWithStores(t testing.TB, stores *s3store.Clients, configure func(*httpapi.Config)) *API {
 	t.Helper()
 	return start(t, stores, nil, stores == nil, configure)
 }
 
 // StartWithCachedStores is like StartWithStores, for an agent that has a cache.
-func StartWithCachedStores(t testing.TB, stores *buckets.Stores) *API {
+func StartWithCachedStores(t testing.TB, stores *s3store.Clients) *API {
 	t.Helper()
 	return start(t, stores, nil, true, func(*httpapi.Config) {})
 }
@@ -106,7 +107,7 @@ func StartWithOrigin(t testing.TB, origin s3client.Target) *API {
 	return start(t, nil, []s3client.Target{origin}, true, func(*httpapi.Config) {})
 }
 
-func start(t testing.TB, stores *buckets.Stores, s3Origins []s3client.Target, hasCache bool, configure func(*httpapi.Config)) *API {
+func start(t testing.TB, stores *s3store.Clients, s3Origins []s3client.Target, hasCache bool, configure func(*httpapi.Config)) *API {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "f") // socket paths must be short
 	if err != nil {

@@ -39,7 +39,7 @@ func (a *API) BucketWith(id wire.FrameDBID, s *mysqltest.Server, bodies wire.Bod
 	} else {
 		a.SetStorageAddress(id, s)
 	}
-	return buckettest.FilesOf(a.t, dsn, a.Buckets.Dir(row))
+	return buckettest.FilesOf(a.t, dsn, a.Buckets.Folders().Dir(row))
 }
 
 // BucketIn is like Bucket, for bodies in any place. The agent must have the place's Stores.

@@ -13,6 +13,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/persistent/bodies"
 	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/folders"
 	"github.com/framedb/framedb/internal/persistent/sqlstore"
 	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/test/testkit/objecttest"
@@ -37,7 +38,7 @@ func New(t testing.TB, server *mysqltest.Server, configure ...func(*bodies.Bucke
 
 	service := buckets.New(buckets.Config{Node: "n1", Dir: t.TempDir()})
 	t.Cleanup(service.Close)
-	dir := service.Dir(row)
+	dir := service.Folders().Dir(row)
 	must(t, dir.Create())
 
 	b := &Bucket{DSN: NewDatabase(t, server), Config: bodies.Bucket{ID: row.ID, Identity: row.Bodies.Identity, Creating: true, Store: dir, Recorder: dir, Linker: dir}}
@@ -67,13 +68,13 @@ func Open(t testing.TB, dsn string, bucket bodies.Bucket) (*sqlstore.Backend, er
 // Files reaches the database and the files of a bucket directly. It implements objecttest.RawAccess.
 type Files struct {
 	objecttest.SQL
-	Dir *buckets.Dir
+	Dir *folders.Dir
 
 	isSQLite bool
 }
 
 // FilesOf returns the Files of a bucket with this database and folder.
-func FilesOf(t testing.TB, dsn string, dir *buckets.Dir) Files {
+func FilesOf(t testing.TB, dsn string, dir *folders.Dir) Files {
 	t.Helper()
 	return Files{SQL: objecttest.SQL{DB: openRaw(t, dsn)}, Dir: dir, isSQLite: IsSQLite(dsn)}
 }

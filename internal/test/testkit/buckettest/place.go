@@ -9,6 +9,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/persistent/buckets/s3store"
 	"github.com/framedb/framedb/internal/persistent/s3client"
 	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/test/testkit/s3test"
@@ -20,7 +21,7 @@ const s3Bucket = "bodies"
 // Place is where the bodies of a test's buckets lie. The zero value is the disk of the node n1.
 type Place struct {
 	// Stores is for buckets.Config.
-	Stores *buckets.Stores
+	Stores *s3store.Clients
 	s3     *s3test.Server
 }
 
@@ -30,7 +31,7 @@ func Places(t testing.TB) map[string]Place {
 	s3 := s3test.Start(t)
 	s3.MakeBucket(s3Bucket)
 
-	stores, err := buckets.NewStores([]s3client.Target{{
+	stores, err := s3store.NewClients([]s3client.Target{{
 		Name: "store", Endpoint: s3.Endpoint, Bucket: s3Bucket, Insecure: true, AccessKeyFile: s3.AccessKeyFile, SecretKeyFile: s3.SecretKeyFile,
 	}})
 	must(t, err)
@@ -67,7 +68,7 @@ func (p Place) New(t testing.TB, server *mysqltest.Server) (*objects.Store, Raw)
 	backend, err := Open(t, dsn, *bucket)
 	must(t, err)
 
-	return objects.New(backend), p.Raw(row.ID, FilesOf(t, dsn, service.Dir(row)))
+	return objects.New(backend), p.Raw(row.ID, FilesOf(t, dsn, service.Folders().Dir(row)))
 }
 
 // Raw is like Files, for the bodies in either place.

@@ -1,0 +1,9 @@
+package checks
+
+import (
+	"testing"
+
+	"github.com/framedb/framedb/internal/test/testkit"
+)
+
+func TestMain(m *testing.M) { testkit.RunAndCheckLeaks(m) }

@@ -1,0 +1,199 @@
+// Package s3store keeps the bodies of buckets in S3 stores. See ../DESIGN.md.
+package s3store
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/persistent/bodies"
+	"github.com/framedb/framedb/internal/persistent/buckets/folders"
+	"github.com/framedb/framedb/internal/persistent/s3client"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+const (
+	// storeTries limits the attempts of the S3 client. It is low, because the callers wait and repeat.
+	storeTries = 3
+	// checkTimeout limits the test of a store for a new bucket.
+	checkTimeout = 10 * time.Second
+	// How long the result of a probe holds, after a success and after a failure.
+	probeEvery, probeAgain = 15 * time.Second, 3 * time.Second
+)
+
+// Clients are the entries of the setting stores. Nil has none. It is safe for concurrent use.
+type Clients struct {
+	clients map[string]*s3client.Client
+
+	mu     sync.Mutex
+	probes map[string]probe // by the bucket's identity; guarded by mu
+}
+
+type probe struct {
+	err   error
+	until time.Time
+}
+
+// NewClients opens no connection. The Service that gets the result closes it.
+//
+// Errors: those of s3client.New.
+func NewClients(targets []s3client.Target) (*Clients, error) {
+	s := &Clients{clients: map[string]*s3client.Client{}, probes: map[string]probe{}}
+	for _, target := range targets {
+		client, err := s3client.New(target, storeTries)
+		if err != nil {
+			return nil, fmt.Errorf("store %s: %w", target.Name, err)
+		}
+		s.clients[target.Name] = client
+	}
+	return s, nil
+}
+
+func (s *Clients) all() map[string]*s3client.Client {
+	if s == nil {
+		return nil
+	}
+	return s.clients
+}
+
+// probe asks for a bucket's marker, unless it has done so a moment ago. Some stores charge for each request.
+func (s *Clients) probe(ctx context.Context, identity string, folder *Folder) error {
+	s.mu.Lock()
+	maps.DeleteFunc(s.probes, func(_ string, p probe) bool { return time.Now().After(p.until) })
+	last, isFresh := s.probes[identity]
+	s.mu.Unlock()
+	if isFresh {
+		return last.err
+	}
+
+	err := folder.Probe(ctx)
+	holds := probeEvery
+	if err != nil {
+		holds = probeAgain
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.probes[identity] = probe{err: err, until: time.Now().Add(holds)}
+	return err
+}
+
+// Service reaches the stores from one node. It is safe for concurrent use.
+type Service struct {
+	node    wire.NodeName
+	view    func() *state.View
+	clients *Clients
+	// refused has the IDs of the buckets whose stores have failed to take a body.
+	refused sync.Map
+}
+
+// New returns a Service; it starts nothing. clients may be nil.
+func New(node wire.NodeName, view func() *state.View, clients *Clients) *Service {
+	return &Service{node: node, view: view, clients: clients}
+}
+
+// Close closes the idle connections.
+func (s *Service) Close() {
+	for _, client := range s.clients.all() {
+		client.Close()
+	}
+}
+
+// Names returns the names of this agent's stores, sorted. A nil Service has none.
+func (s *Service) Names() []string {
+	if s == nil {
+		return nil
+	}
+	return slices.Sorted(maps.Keys(s.clients.all()))
+}
+
+// storeClient returns an error with the given code if this agent lacks the store.
+func (s *Service) storeClient(name string, code wire.Code) (*s3client.Client, error) {
+	clients := s.clients.all()
+	if client, found := clients[name]; found {
+		return client, nil
+	}
+
+	known := "none"
+	if len(clients) > 0 {
+		known = strings.Join(s.Names(), ", ")
+	}
+	return nil, wire.Errorf(code, "node %s has no store %.100q; it has %s. Add the store to the setting stores of all agents, and restart them", s.node, name, known)
+}
+
+// FolderOf returns the place of a bucket whose bodies are in a store.
+func (s *Service) FolderOf(p *wire.PersistentInstance) (*Folder, error) {
+	client, err := s.storeClient(p.Bodies.Store, wire.CodeUnavailable)
+	if err != nil {
+		return nil, err
+	}
+
+	return &Folder{client: client, store: p.Bodies.Store, id: p.ID, prefix: client.Root + folders.NameOf(p) + "/", marker: folders.MarkerOf(p)}, nil
+}
+
+// StoreOf returns the store that the database of a bucket gets.
+func (s *Service) StoreOf(p *wire.PersistentInstance) (bodies.Store, error) {
+	folder, err := s.FolderOf(p)
+	if err != nil {
+		return nil, err
+	}
+
+	folder.onRefusal = func() { s.refused.Store(p.ID, true) }
+	return folder.Watched(), nil
+}
+
+// Probe is like Folder.Probe, but may return the result of a moment ago.
+func (s *Service) Probe(ctx context.Context, identity string, folder *Folder) error {
+	return s.clients.probe(ctx, identity, folder)
+}
+
+// Check writes, reads and deletes an object in the store of a new bucket, and renews VersionFindings.
+//
+// Errors: ErrInvalidArgument.
+func (s *Service) Check(ctx context.Context, name string) error {
+	client, err := s.storeClient(name, wire.CodeInvalidArgument)
+	if err != nil {
+		return err
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	if err := roundTrip(ctx, client); err != nil {
+		return wire.Errorf(wire.CodeInvalidArgument, "node %s cannot write, read and delete in store %s; check it and the agent's setting stores: %s",
+			s.node, name, wire.AsError(err).Message)
+	}
+
+	client.AskVersions(ctx)
+	return nil
+}
+
+func roundTrip(ctx context.Context, client *s3client.Client) error {
+	text := rand.Text()
+	key, size := client.Root+".check-"+text, int64(len(text))
+
+	// A bucket must be able to tell that its marker or a body is missing.
+	if _, err := client.ReadSmall(ctx, key, 0); err != nil && !s3client.IsMissing(err) {
+		return err
+	}
+
+	if err := client.Upload(ctx, s3client.Upload{Key: key, Source: strings.NewReader(text), Size: size, Patience: time.Second}); err != nil {
+		return err
+	}
+
+	client.AwaitWritten(ctx, key)
+	got, readErr := client.ReadSmall(ctx, key, size+1)
+	deleteErr := client.Delete(ctx, key)
+	switch {
+	case readErr != nil:
+		return readErr
+	case string(got) != text:
+		return wire.Errorf(wire.CodeCorrupt, "it has returned other bytes than it was given")
+	}
+	return deleteErr
+}
