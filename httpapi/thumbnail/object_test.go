@@ -3,6 +3,7 @@ package thumbnail
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"image"
 	"image/color"
@@ -16,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/cameras/video"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/internal/test/testkit/videotest"
@@ -175,5 +177,14 @@ func TestOfObjectWithoutFFmpeg(t *testing.T) {
 		if took := after.TotalAlloc - before.TotalAlloc; !strings.HasSuffix(got, c.want) || took > 4<<20 {
 			t.Errorf("%s: got %s with %d bytes, want %s", name, got, took, c.want)
 		}
+	}
+}
+
+func TestOfObjectWithoutShrinkPhotoAsksForFFmpeg(t *testing.T) {
+	heic := madeUpHEIC(image.Pt(1, 1), []byte("unit")).bytes()
+
+	small, err := NewScaler().OfObject(t.Context(), FFmpeg{}, heic, 16)
+	if !errors.Is(err, wire.ErrConflict) || !small.IsForBrowsers {
+		t.Errorf("got %v and for browsers: %v, want a conflict that leaves the picture to the browser", err, small.IsForBrowsers)
 	}
 }
