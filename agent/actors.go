@@ -12,24 +12,25 @@ import (
 // startActors runs the actors once the log is replayed and the feature level is recorded. Until
 // then the store shows outdated clusters, and follows the rules of an earlier version.
 func startActors(_ context.Context, a *agent) error {
-	var err error
 	namespace := "" // only Kubernetes resolves the clusters' services
 	if a.driver.Name() == "kubernetes" {
 		namespace = a.cfg.Namespace
 	}
-	a.actors, err = actors.New(actors.Config{
+	cfg := actors.Config{
 		Node: a.node, Namespace: namespace, Store: a.store, Network: a.store, Driver: a.driver, Authority: a.authority,
 		Storage: actors.Storage{
 			Driver: a.storage, External: external.New(), InPod: a.inPod.storageDriver(), Database: database{a.space, &a.repairs}, Backups: a.backups,
 		},
-		Objects: newSweeper(a), Counts: &memory.Counts{Registerer: a.metrics, Counters: a.counters}, Ingest: a.ingest.intake.Actor, Record: a.record, Move: a.mover.Run,
-		Services: []memory.NewService{groupKeeper(a)},
-		Leader:   a.isLeader, Alive: a.alive, Answers: a.responds,
+		Objects: newSweeper(a), Counts: &memory.Counts{Registerer: a.metrics, Counters: a.counters}, Ingest: a.ingest.intake.Actor, Move: a.mover.Run,
+		Leader: a.isLeader, Alive: a.alive, Answers: a.responds,
 		MayTakeOver: a.store.MayTakeOver,
 		Logger:      a.log, Registerer: a.metrics, Crashes: a.crashes, Timing: config.ExtraOf(&a.cfg).Timing,
 		Buckets: a.buckets, Outages: &a.outages, Copies: a.copyParts(),
-	})
-	if err != nil {
+	}
+	a.addCamerasToActors(&cfg)
+
+	var err error
+	if a.actors, err = actors.New(cfg); err != nil {
 		return err
 	}
 	a.store.HandleCalls(passwordHandler(a, a.host.Handler(a.actors.Handle)))

@@ -32,10 +32,6 @@ import (
 	"github.com/framedb/framedb/deploy/process"
 	"github.com/framedb/framedb/deploy/sqlite"
 	"github.com/framedb/framedb/httpapi/web"
-	"github.com/framedb/framedb/internal/cameras/demand"
-	"github.com/framedb/framedb/internal/cameras/groups"
-	"github.com/framedb/framedb/internal/cameras/recorder"
-	"github.com/framedb/framedb/internal/jobs/keyloan"
 	"github.com/framedb/framedb/internal/lib/certs"
 	"github.com/framedb/framedb/internal/lib/clocks"
 	"github.com/framedb/framedb/internal/lib/crashlog"
@@ -55,6 +51,9 @@ import (
 // agent is a running agent. Its parts start in the order listed in the start method and
 // stop in reverse order. DESIGN.md gives the reasons.
 type agent struct {
+	cameraParts
+	jobParts
+
 	cfg       config.Config
 	log       *slog.Logger
 	metrics   *prometheus.Registry
@@ -64,7 +63,6 @@ type agent struct {
 	clocks    *clocks.Watch
 	started   time.Time
 	lifecycle lifecycle
-	demand    demand.Consumers   // tells cameras what the consumers are doing
 	idleness  *launcher.Idleness // nil unless the agent is personal
 	exit      context.CancelFunc // ends Run without an error
 
@@ -92,7 +90,6 @@ type agent struct {
 	rejoining   copies.Rejoining
 	sentinels   *sentinel.Client
 	buckets     *buckets.Service
-	loans       *keyloan.Loans // nil unless the agent is personal
 	objects     *pool.Pool
 	damaged     damage.Objects
 
@@ -101,26 +98,23 @@ type agent struct {
 	sqlite        *sqlite.Driver // is storage, or the driver of inPod
 	sqliteFiles   sqlitedb.Files
 
-	space     *health.SpaceMonitor
-	meter     *diskspace.Meter
-	disks     *health.OtherDisks
-	backups   *backups
-	unsaved   *health.UnsavedResults
-	ingest    ingestAdapter
-	frames    *framecache.Server // nil without shared memory
-	local     localReader
-	missed    missedAgents
-	consumers *groups.Hub
-	recorder  *recorder.Recorder
-	actors    *actors.Actors
-	health    health.Registry
-	repairs   health.Repairs
-	versions  health.VersionCheck
-	pixels    health.RawPixels
-	mover     *placement.Mover
-	host      placement.Host
-	ownNode   ownNode
-	sweeper   *deletednodes.Sweeper // nil unless driver is the Kubernetes driver
+	space    *health.SpaceMonitor
+	meter    *diskspace.Meter
+	disks    *health.OtherDisks
+	backups  *backups
+	unsaved  *health.UnsavedResults
+	ingest   ingestAdapter
+	frames   *framecache.Server // nil without shared memory
+	local    localReader
+	missed   missedAgents
+	actors   *actors.Actors
+	health   health.Registry
+	repairs  health.Repairs
+	versions health.VersionCheck
+	mover    *placement.Mover
+	host     placement.Host
+	ownNode  ownNode
+	sweeper  *deletednodes.Sweeper // nil unless driver is the Kubernetes driver
 	// hasPassword is false while password is only the derived one, and the deployment may have another.
 	hasPassword atomic.Bool
 	// keepsDataDir spares a temporary data directory, because the agent starts again in it.
@@ -224,11 +218,13 @@ func (a *agent) start(ctx context.Context) error {
 		monitorBuckets,
 		openFrameCache,
 		openIngest,
+		openLocalReader,
 		openConsumers,
 		openGossip,
 		publishRoom,
 		publishDiskFree,
 		openMover,
+		placeCameras,
 		startActors,
 		sweepDeletedNodes,
 		watchAddresses,

@@ -8,33 +8,32 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/agent/config"
-	"github.com/framedb/framedb/agent/personal/launcher"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
 )
 
 func serve(_ context.Context, a *agent) error {
 	network := a.network()
-	jobWarning := config.TemporaryWarning(&a.cfg)
-	var connected func() (closed func())
-	if a.cfg.Personal {
-		jobWarning, connected = launcher.HomeWarning(a.cfg.DataDir), a.idleness.Connected
-	}
-
-	server, err := httpapi.New(httpapi.Config{
+	cfg := httpapi.Config{
 		Node: a.node, Version: version, Driver: a.driver.Name(), Namespace: a.cfg.Namespace,
 		Socket: a.cfg.Socket, SocketDir: a.cfg.SocketDir, StartedAt: a.started,
-		Store: a.store, Raft: a.store, Sync: a.actors, Sentinels: a.sentinels, Objects: a.objects, Backups: a.backups, Ingest: a.ingest, Consumers: a.consumers, Groups: a.consumers, Counters: a.counters, Nodes: a.nodes(), Password: a.password, Tokens: a.tokens,
-		Unstored: a.recorder.Unstored, DiscardUnstored: a.recorder.Discard,
+		Store: a.store, Raft: a.store, Sync: a.actors, Sentinels: a.sentinels, Objects: a.objects, Backups: a.backups, Ingest: a.ingest, Counters: a.counters, Nodes: a.nodes(), Password: a.password, Tokens: a.tokens,
 		Members: a.members, Findings: a.health.Findings, AuditFile: a.cfg.AuditFile, Ready: a.ready, Dial: network.Dial, PageHosts: a.cfg.PageHosts, FFmpeg: a.cfg.FFmpeg,
 		S3URL: a.s3URL(), S3Domains: a.cfg.S3Domains, S3Origins: a.cfg.S3CORSOrigins,
 		OtherPasswords: func() []string { return a.acceptedPasswords().Admin },
 		Logger:         a.log, Gatherer: a.metrics, Registerer: a.metrics, Specs: specs{a}, CheckStorage: specs{a}.checkStorage,
 		ReadLocal: a.local.read, Offer: a.offerFrame,
 		Buckets: a.buckets, GiveUpNode: a.actors.GiveUpNode, CheckPodDatabase: a.inPod.checker(), CopyNodes: a.copyNodes,
-		Prover: a.prover, JobWarning: jobWarning, Loans: a.loans, IsPersonal: a.cfg.Personal, Connected: connected,
+		Prover: a.prover, IsPersonal: a.cfg.Personal,
 		ThumbnailTimeout: config.ExtraOf(&a.cfg).ThumbnailTimeout,
-	})
+	}
+	if a.cfg.Personal {
+		cfg.Connected = a.idleness.Connected
+	}
+	a.addCamerasToAPI(&cfg)
+	a.addJobsToAPI(&cfg)
+
+	server, err := httpapi.New(cfg)
 	if err != nil {
 		return err
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/jobs/keyloan"
 	"github.com/framedb/framedb/internal/lib/personal"
 	"github.com/framedb/framedb/internal/lib/retry"
 	"github.com/framedb/framedb/internal/persistent/bodies"
@@ -32,10 +31,7 @@ func openBuckets(_ context.Context, a *agent) error {
 	}
 
 	originsConfig := config.OriginsOf(&a.cfg)
-	if a.cfg.Personal {
-		a.loans = &keyloan.Loans{}
-		originsConfig.Lent = a.loans.Of
-	}
+	a.addJobsToOrigins(&originsConfig)
 	origins, err := links.NewOrigins(originsConfig)
 	if err != nil {
 		return err

@@ -13,7 +13,7 @@ func AddCommands(root *cobra.Command) {
 	if root.Version != "" {
 		describeBuild(root, build{Version: root.Version, Commit: commit, DataFormat: feature.Format})
 	}
-	root.AddCommand(local.Agent(Run, version), local.Forward(), local.Doctor(), local.Certs(), local.Deploy())
+	root.AddCommand(local.Agent(Run, version), local.Forward(), local.Doctor(addCamerasToDoctor), local.Certs(), local.Deploy())
 	local.AddTransfer(root)
 	if raft, _, err := root.Find([]string{"raft"}); err == nil {
 		raft.AddCommand(local.Recover())

@@ -34,6 +34,16 @@ type localReader struct {
 	outages    *outages
 }
 
+// openLocalReader prepares the reads of local sources from other nodes.
+func openLocalReader(_ context.Context, a *agent) error {
+	a.local = newLocalReader(a)
+	a.lifecycle.started("connections for local sources", func(context.Context) error {
+		a.local.peerClient.CloseIdleConnections()
+		return nil
+	})
+	return nil
+}
+
 func newLocalReader(a *agent) localReader {
 	network := a.network()
 	return localReader{a, &http.Client{

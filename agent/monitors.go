@@ -101,18 +101,20 @@ func limitOn(a *agent, dir string, minimum diskspace.Minimum) health.DiskLimit {
 
 // registerHealth registers the findings of all parts, causes before their effects, and the gauges.
 func registerHealth(_ context.Context, a *agent) error {
-	a.pixels.Node, a.pixels.LocalLimit = a.node, a.ingest.localLimit
 	node := &health.Parts{
 		Node: a.node, Config: &a.cfg, Dir: a.dir, Store: a.store, Gossip: a.gossip, Driver: a.driver,
 		Objects: a.objects, Damaged: &a.damaged, Backups: a.backups, SQLite: a.sqlite, Actors: a.actors, Outages: &a.outages, Crashes: a.crashes,
-		Ingest: a.ingest.Service, Pixels: &a.pixels, Disks: a.disks, Repairs: &a.repairs, Certs: a.certs, RedisTLS: a.redisTLS,
+		Ingest: a.ingest.Service, Disks: a.disks, Repairs: &a.repairs, Certs: a.certs, RedisTLS: a.redisTLS,
 		Ready: a.ready, Members: a.members, Servers: a.servers, Inputs: a.ingest.intake.Inputs, IngestProblems: a.ingest.degraded,
 	}
 
-	a.health.Register(node.MachineFindings, a.security().Findings, a.space.Findings, a.recorder.Findings)
+	a.health.Register(node.MachineFindings, a.security().Findings, a.space.Findings)
+	a.health.Register(a.recorder.Findings)
 	a.health.Register(node.ConnectionFindings, node.DamageFindings, a.bucketMonitor.Findings, a.buckets.Links().Findings)
 	a.health.Register(node.DataFindings, a.clockCheck().Findings, a.mover.Findings, node.TornBackupFindings)
-	a.health.Register(a.versions.Findings, a.traitFindings, a.unsaved.Findings, a.disks.Findings, node.WorkFindings, a.ingest.queues.Findings)
+	a.health.Register(a.versions.Findings, a.traitFindings, a.unsaved.Findings, a.disks.Findings, node.WorkFindings)
+	a.registerCameraHealth()
+	a.health.Register(node.CertificateFindings, node.IngestFindings, a.ingest.queues.Findings)
 	return a.metrics.Register(node)
 }
 
@@ -137,8 +139,9 @@ func watchOtherDisks(_ context.Context, a *agent) error {
 }
 
 func watchSpace(_ context.Context, a *agent) error {
-	a.space = &health.SpaceMonitor{Node: a.node, Dir: a.dir.Join(datadir.StorageDir), LimitOn: a.storageLimit, View: a.store.View, Objects: a.objects, Log: a.log, Trims: a.recorder.Trims,
+	a.space = &health.SpaceMonitor{Node: a.node, Dir: a.dir.Join(datadir.StorageDir), LimitOn: a.storageLimit, View: a.store.View, Objects: a.objects, Log: a.log,
 		Locator: a.locator(), Buckets: a.buckets, Local: a.storage.StorageNodeBound(), RoomOn: a.roomOn}
+	a.space.Trims = a.recorder.Trims
 	a.runLoop("disk space", func(ctx context.Context) {
 		for retry.Sleep(ctx, retry.NextTick(health.SpaceInterval)) {
 			a.space.MeasureAll(ctx)

@@ -12,7 +12,6 @@ import (
 	"github.com/framedb/framedb/agent/health"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/jobs"
 	"github.com/framedb/framedb/internal/lib/catchup"
 	"github.com/framedb/framedb/internal/lib/clocks"
 	"github.com/framedb/framedb/internal/persistent/buckets"
@@ -66,13 +65,15 @@ type sweeper struct {
 }
 
 func newSweeper(a *agent) sweeper {
-	rules := expiry.NewSweeper(expiry.Config{
+	rules := expiry.Config{
 		View: a.store.View, CatchUp: catchup.New(a.store.CatchUp).Try, Catalogs: a.objects.WithCatalog,
-		FindDeriver: jobs.FindDerivations, Logger: a.log,
+		Logger: a.log,
 		Trusts: func(id wire.FrameDBID, now time.Time) bool { return a.clocks.TrustsDatabase(string(id), now) },
-	})
+	}
+	addJobsToExpiry(&rules)
+
 	fences := buckets.Fences{Catalogs: a.objects.WithCatalog, Propose: a.store.Propose}
-	return sweeper{pool: a.objects, clocks: a.clocks, isIdle: a.isIdle, rules: rules, fences: fences, view: a.store.View}
+	return sweeper{pool: a.objects, clocks: a.clocks, isIdle: a.isIdle, rules: expiry.NewSweeper(rules), fences: fences, view: a.store.View}
 }
 
 var (

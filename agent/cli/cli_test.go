@@ -230,8 +230,8 @@ func TestStatusScreenKeepsProblemsVisible(t *testing.T) {
 		many = append(many, clitest.Cluster(wire.ClusterName(fmt.Sprintf("c-%02d", i)), wire.PhaseReady))
 	}
 	many[77].Status.Phase, many[88].Status.Phase = wire.PhaseDegraded, wire.PhaseCreating
-	shown := worstFirst(many, clusterUrgency)
-	if len(shown) != statusRows || shown[0].Name != "c-77" || shown[1].Name != "c-88" || shown[2].Name != "c-00" {
+	shown := command.WorstFirst(many, clusterUrgency)
+	if len(shown) != command.StatusRows || shown[0].Name != "c-77" || shown[1].Name != "c-88" || shown[2].Name != "c-00" {
 		t.Errorf("%d shown, first %s %s %s", len(shown), shown[0].Name, shown[1].Name, shown[2].Name)
 	}
 }

@@ -23,14 +23,15 @@ func newRoot(a *command.App, version string) *cobra.Command {
 	return command.NewTree(a, version, addCommands)
 }
 
-// addCommands adds the four subjects, and the commands that span them.
+// addCommands adds the store's subjects, the commands that span them, and the wings.
 func addCommands(a *command.App, root *cobra.Command) {
 	clusters.AddCommands(a, root)
 	storage.AddCommands(a, root)
+	addTokenCommands(a, root)
+	root.AddCommand(statusCommand(a), exportCommand(a), applyCommand(a), openCommand(a), versionCommand())
+
 	cameracli.AddCommands(a, root)
 	jobcli.AddCommands(a, root)
-	addTokenCommands(a, root)
-	root.AddCommand(statusCommand(a), exportCommand(a), applyCommand(a), demoCommand(a), openCommand(a), versionCommand())
 }
 
 func versionCommand() *cobra.Command {

@@ -15,9 +15,6 @@ import (
 	"github.com/framedb/framedb/internal/lib/findings"
 )
 
-// statusRows is how many rows of a kind fit on the status screen.
-const statusRows = 20
-
 // findingsOfAKind is how many similar findings the status screen shows.
 const findingsOfAKind = 3
 
@@ -27,8 +24,8 @@ type statusReport struct {
 	Findings []wire.Finding `json:"findings"`
 
 	unfolded bool // every finding is printed
-	withJobs bool
-	jobs     statusJobs
+	isCheck  bool // only the exit code matters, so the sections are left out
+	sections []func()
 	drained  map[wire.NodeName]bool
 }
 
@@ -38,7 +35,7 @@ func statusCommand(a *command.App) *cobra.Command {
 		Use:   "status",
 		Short: "Show an overview of the deployment and its problems",
 		RunE: a.Run(func(ctx context.Context, s *command.Session, _ []string) (err error) {
-			st := statusReport{unfolded: all, withJobs: !check}
+			st := statusReport{unfolded: all, isCheck: check}
 			if st.Status, err = s.Client.Status(ctx); err != nil {
 				return err
 			}
@@ -71,8 +68,10 @@ func showStatus(ctx context.Context, s *command.Session, st *statusReport) error
 	}
 	st.drained = clusters.DrainedNodes(ctx, s.Client, &st.Status)
 	st.markStale()
-	if st.withJobs {
-		st.jobs = fetchStatusJobs(ctx, s, &st.Status)
+	if !st.isCheck {
+		for _, fetch := range s.StatusSections {
+			st.sections = append(st.sections, fetch(ctx, s, &st.Status))
+		}
 	}
 	printStatus(s, st, raft.Term, addr, time.Now())
 	return nil
@@ -121,18 +120,20 @@ func printStatus(s *command.Session, st *statusReport, term uint64, addr string,
 	memberTable(s, st)
 	if len(st.Clusters) > 0 {
 		fmt.Fprintln(s.Out)
-		clusters.ClusterTable(s, worstFirst(st.Clusters, clusterUrgency))
-		noteMore(s, len(st.Clusters), "framedb cluster list")
+		clusters.ClusterTable(s, command.WorstFirst(st.Clusters, clusterUrgency))
+		s.NoteMore(len(st.Clusters), "framedb cluster list")
 		if len(st.SharedTags) > 0 {
 			fmt.Fprintf(s.Out, "no <tag>.sock on %s, where several clusters are in use: programs connect by TCP or _<cluster>.sock\n", command.Join(st.SharedTags))
 		}
 	}
 	if len(st.Storage) > 0 {
 		fmt.Fprintln(s.Out)
-		storage.StorageTable(s, worstFirst(st.Storage, storage.StorageUrgency))
-		noteMore(s, len(st.Storage), "framedb storage list")
+		storage.StorageTable(s, command.WorstFirst(st.Storage, storage.StorageUrgency))
+		s.NoteMore(len(st.Storage), "framedb storage list")
 	}
-	printStatusJobs(s, st.jobs)
+	for _, show := range st.sections {
+		show()
+	}
 	fmt.Fprintf(s.Out, "\n%s, %s, %s, %s, %s\n", nodeCount(st.Members), command.Plural(len(st.Clusters), "cluster"), command.Plural(len(st.Storage), "persistent instance"), command.Plural(st.Sources, "source"), command.Plural(st.Mappings, "mapping"))
 	printFindings(s, st, "NOTICES", st.listed(true))
 	if degraded := st.listed(false); len(degraded) > 0 {
@@ -173,7 +174,7 @@ func printFindings(s *command.Session, st *statusReport, heading string, list []
 
 func memberTable(s *command.Session, st *statusReport) {
 	t := command.NewTable(s.Out, "NODE", "ADDRESS", "TAGS", "STATE", "RAFT", "OWNED", "VERSION")
-	for _, m := range worstFirst(st.Members, memberUrgency) {
+	for _, m := range command.WorstFirst(st.Members, memberUrgency) {
 		state := clusters.DrainState(m.Alive, m.Draining, st.drained[m.Name])
 		if m.Alive && st.unavailable(m.Name) {
 			state = "unavailable"
@@ -186,13 +187,7 @@ func memberTable(s *command.Session, st *statusReport) {
 		t.Row(m.Name, m.Address, command.Join(m.Tags), state, clusters.RaftRole(m.Leader, m.Voter), m.Owned, version)
 	}
 	t.Flush()
-	noteMore(s, len(st.Members), "framedb node list")
-}
-
-func noteMore(s *command.Session, n int, command string) {
-	if more := n - statusRows; more > 0 {
-		fmt.Fprintf(s.Out, "and %d more; see %s\n", more, s.Advice(command))
-	}
+	s.NoteMore(len(st.Members), "framedb node list")
 }
 
 // nodeCount summarizes members as in "5 nodes (4 alive, 3 voters)".
@@ -207,16 +202,6 @@ func nodeCount(members []wire.Member) string {
 		}
 	}
 	return fmt.Sprintf("%s (%d alive, %s)", command.Plural(len(members), "node"), alive, command.Plural(voters, "voter"))
-}
-
-// worstFirst truncates the list to statusRows and keeps the most urgent rows.
-func worstFirst[T any](all []T, urgency func(*T) int) []T {
-	if len(all) <= statusRows {
-		return all
-	}
-	sorted := slices.Clone(all)
-	slices.SortStableFunc(sorted, func(a, b T) int { return urgency(&b) - urgency(&a) })
-	return sorted[:statusRows]
 }
 
 func clusterUrgency(c *wire.Cluster) int {

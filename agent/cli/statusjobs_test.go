@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/agent/cli/clitest"
+	"github.com/framedb/framedb/agent/cli/command"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/test/testkit"
 )
@@ -27,10 +28,10 @@ func newFakeAPIWithBucket(t *testing.T) *clitest.API {
 func TestStatusShowsJobsAndThoseWithFailuresFirst(t *testing.T) {
 	t.Parallel()
 	var all wire.Jobs
-	for i := range statusRows + 5 {
+	for i := range command.StatusRows + 5 {
 		all.Jobs = append(all.Jobs, wire.Job{Bucket: "corpus", Name: wire.JobName(fmt.Sprint("job", i)), JobProgress: wire.JobProgress{Done: 7}})
 	}
-	all.Jobs[statusRows+4].Failed = 2
+	all.Jobs[command.StatusRows+4].Failed = 2
 
 	f := newFakeAPIWithBucket(t)
 	f.Answer("GET /v1/jobs", all)
@@ -86,7 +87,7 @@ func TestStatusKeepsJobsThatNeedAttention(t *testing.T) {
 		"paused: disk full":   {JobProgress: wire.JobProgress{Paused: "disk full"}},
 		"unreachable: site-b": {Unreachable: []wire.FrameDBID{"site-b"}},
 	} {
-		finished := make([]wire.Job, statusRows)
+		finished := make([]wire.Job, command.StatusRows)
 		f := newFakeAPIWithBucket(t)
 		f.Answer("GET /v1/jobs", wire.Jobs{Jobs: append(finished, job)})
 

@@ -16,8 +16,8 @@ import (
 	"github.com/framedb/framedb/agent/datadir"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/web"
-	"github.com/framedb/framedb/internal/cameras/video"
 	"github.com/framedb/framedb/internal/lib/certs"
+	"github.com/framedb/framedb/internal/lib/images"
 )
 
 // maxSocketPath is the longest unix socket path on Linux: sun_path has 108 bytes,
@@ -59,7 +59,7 @@ func (c *Config) Validate() error {
 		{"anonymous_role", optional(c.AnonymousRole, func() error { return oneOf(c.AnonymousRole, noRole, "reader", "writer", "admin") })},
 		{"api_tokens_file", checkTokens(c.APITokensFile, "")},
 		{"narrow_tokens_file", checkNarrowTokens(c.APITokensFile, c.NarrowTokensFile)},
-		{"ffmpeg_hwaccel", video.CheckAccelerator(c.FFmpegHWAccel)},
+		{"ffmpeg_hwaccel", images.CheckAccelerator(c.FFmpegHWAccel)},
 		{"page_host", checkEach(c.PageHosts, checkPageHost)},
 		{"join", checkEach(c.Join, checkJoin)},
 		{"redis_port", optional(c.RedisPort, func() error { return checkPort(c.RedisPort) })},

@@ -75,7 +75,6 @@ type Parts struct {
 	Outages  *placement.Outages
 	Crashes  *crashlog.Log
 	Ingest   *ingest.Service
-	Pixels   *RawPixels
 	Disks    *OtherDisks
 	Repairs  *Repairs
 	Certs    *certs.Certs // nil without TLS
@@ -103,16 +102,25 @@ func (n *Parts) DataFindings() []wire.Finding {
 		setAsideFindings(n.Node, n.Dir.Join("")), n.mappings.findings(view, n.Node), n.Repairs.findings(view.StorageOwnedBy(n.Node)))
 }
 
-// WorkFindings reports what hinders the node's clusters, cameras and other inputs.
+// WorkFindings reports what hinders the node's clusters.
 func (n *Parts) WorkFindings() []wire.Finding {
-	view, inputs, now := n.Store.View(), n.Inputs(), time.Now()
-	list := slices.Concat(MaxMemoryFindings(view, n.Node), OvercommitFindings(view, n.Node, n.Driver), n.deadLetterFindings(),
-		skippedSettingFindings(n.Actors.SkippedSettings()), crashFindings(n.Node, n.Crashes.Recent()),
-		cameraFindings(inputs), n.Pixels.rawPixelFindings(view, inputs, now), strandedCameraFindings(n.strandedCameras()))
+	view := n.Store.View()
+	return slices.Concat(MaxMemoryFindings(view, n.Node), OvercommitFindings(view, n.Node, n.Driver), n.deadLetterFindings(),
+		skippedSettingFindings(n.Actors.SkippedSettings()), crashFindings(n.Node, n.Crashes.Recent()))
+}
 
-	if n.Certs != nil {
-		list = slices.Concat(list, certificateFindings(n.Node, n.Certs.Expires(), now), n.redisCertificateFindings(now))
+// CertificateFindings reports the certificates that expire soon.
+func (n *Parts) CertificateFindings() []wire.Finding {
+	if n.Certs == nil {
+		return nil
 	}
+
+	now := time.Now()
+	return slices.Concat(certificateFindings(n.Node, n.Certs.Expires(), now), n.redisCertificateFindings(now))
+}
+
+// IngestFindings reports the sources whose frames cannot be fetched or stored.
+func (n *Parts) IngestFindings() (list []wire.Finding) {
 	for _, problem := range n.IngestProblems() {
 		list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: findings.Ingest, Node: n.Node, What: problem,
 			Remedy: "Remove the cause. The agent retries by itself.", Command: "framedb ingest status"})
@@ -249,7 +257,7 @@ func missedByGossip(self wire.NodeName, members []cluster.Member, servers []wire
 // crashFindings reports the panics that the agent has survived. They are notices: what a
 // crashed part leaves undone has its own finding.
 func crashFindings(node wire.NodeName, crashes []crashlog.Crash) (list []wire.Finding) {
-	for _, c := range crashes[:min(len(crashes), MaxListedSources)] {
+	for _, c := range crashes[:min(len(crashes), findings.MaxListedSources)] {
 		part, outcome := fmt.Sprintf("the %s actor", c.Part), "restarted"
 		switch {
 		case c.Part == crashlog.Consumer:

@@ -75,10 +75,9 @@ func (n *Parts) collectFrameDBs(out gauges) {
 }
 
 func (n *Parts) collectInputs(out gauges) {
-	var failing, skipped, refused, cameras, down float64
+	var failing, skipped, refused float64
 	for _, in := range n.Inputs() {
 		if in.Camera != nil {
-			cameras, down = cameras+1, down+oneIf(in.Camera.State == wire.CameraDown)
 			continue
 		}
 		failing += oneIf(in.Trouble != "")
@@ -87,12 +86,7 @@ func (n *Parts) collectInputs(out gauges) {
 			skipped += float64(s.Files)
 		}
 	}
-	for _, stranded := range n.strandedCameras() {
-		down += float64(len(stranded))
-	}
 	out.set("framedb_ingest_inputs_failing", "Watched directories and queues that cannot be read.", failing)
-	out.set("framedb_ingest_cameras", "Cameras that this agent runs.", cameras)
-	out.set("framedb_ingest_cameras_down", "Cameras of this agent that deliver no pictures. The first live agent adds those of dead nodes.", down)
 	out.set("framedb_ingest_skipped_files", "Files in watched directories that are skipped.", skipped)
 	out.set("framedb_ingest_dead_letters", "Files and queue elements that the running inputs have dead-lettered.", refused)
 }

@@ -56,7 +56,7 @@ type SpaceMonitor struct {
 	// hadRoom says for each instance whether its last measurement has found ampleRoom.
 	hadRoom sync.Map
 	Log     *slog.Logger
-	// Trims reports whether recordings keep an instance nearly full, which has its own finding.
+	// Trims reports whether recordings keep an instance nearly full, which has its own finding. It may be nil.
 	Trims func(wire.FrameDBID) bool
 
 	mu     sync.Mutex
@@ -153,7 +153,7 @@ func (s *SpaceMonitor) measure(ctx context.Context, p *wire.PersistentInstance) 
 	found = append(found, s.sizeAboveDisk(p)...)
 
 	used, err := s.Objects.Usage(ctx, p.ID)
-	if size := bytesOf(p.StorageSize); err == nil && float64(used) > size*nearlyFull/100 && !s.Trims(p.ID) {
+	if size := bytesOf(p.StorageSize); err == nil && float64(used) > size*nearlyFull/100 && !s.isTrimmed(p.ID) {
 		found = append(found, wire.Finding{Grade: wire.GradeWarning, Check: findings.Disk, Node: s.Node, Storage: p.ID,
 			What:   fmt.Sprintf("persistent instance %s uses %.0f %% of its size of %s", p.ID, 100*float64(used)/size, p.StorageSize),
 			Remedy: "Delete objects, or raise --size.", Command: fmt.Sprintf("framedb storage update %s --size %dGi", p.ID, used>>29+1)})
@@ -223,7 +223,7 @@ func (s *SpaceMonitor) measureBucket(ctx context.Context, p *wire.PersistentInst
 	}
 
 	limit := float64(buckets.Limit(p))
-	if limit == 0 || s.Trims(p.ID) {
+	if limit == 0 || s.isTrimmed(p.ID) {
 		return found, nil
 	}
 
@@ -250,3 +250,5 @@ func (s *SpaceMonitor) unwritable(p *wire.PersistentInstance, folder string) []w
 
 // DiskLimit is diskspace.Disk.Limit for one setting.
 type DiskLimit func() (minFree int64, whyFull string)
+
+func (s *SpaceMonitor) isTrimmed(id wire.FrameDBID) bool { return s.Trims != nil && s.Trims(id) }

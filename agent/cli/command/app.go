@@ -38,6 +38,13 @@ type App struct {
 	Logger *slog.Logger
 	// Terminal reports whether a reader or writer is a terminal.
 	Terminal func(stream any) bool
+
+	// The subjects set these when they add their commands.
+
+	StatusSections []StatusSection
+	// LendKeys gives the personal agent this program's credentials for a URL in S3 until the session ends, and returns
+	// the URL with its server. Only a run fails without credentials. It may be nil.
+	LendKeys func(ctx context.Context, s *Session, url string, isRun bool) (string, error)
 }
 
 // Format is the value of --output.

@@ -13,9 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/jobs/keyloan"
 	"github.com/framedb/framedb/internal/lib/glob"
-	"github.com/framedb/framedb/internal/lib/personal"
 	"github.com/framedb/framedb/internal/lib/shell"
 	"github.com/framedb/framedb/internal/persistent/s3url"
 )
@@ -151,44 +149,14 @@ func (s *Session) LinkedTarget(ctx context.Context, arg string) (JobTarget, erro
 	return JobTarget(linked), err
 }
 
-// AnonymousFlag also marks the commands that read S3. The others need no credentials.
-const AnonymousFlag = "anonymous"
-
-// pathForAgent returns the directory or the URL of an argument as the agent takes it. For a URL, a personal agent
-// gets this program's credentials until the session ends. Only a run fails without them.
+// pathForAgent returns the directory or the URL of an argument as the agent takes it.
 func (s *Session) pathForAgent(ctx context.Context, arg string, isRun bool) (string, error) {
 	if !s3url.Is(arg) {
 		return ExpandHome(arg)
 	}
-	if !s.UsesPersonal() {
+	if !s.UsesPersonal() || s.LendKeys == nil {
 		_, err := s3url.Parse(arg) // a URL with a password must not reach the agent
 		return arg, err
 	}
-
-	home, err := personal.FindHome()
-	if err != nil {
-		return "", err
-	}
-	isAnonymous, noFlag := s.Cmd.Flags().GetBool(AnonymousFlag)
-	lender, err := keyloan.NewLender(ctx, home.Socket(), arg, isAnonymous)
-	if err != nil {
-		return "", err
-	}
-	if noFlag != nil && !isRun {
-		return lender.URL.Qualified(), nil
-	}
-
-	end, err := lender.Lend(ctx)
-	switch {
-	case err == nil:
-		s.Closers = append(s.Closers, func() error {
-			end()
-			return nil
-		})
-	case isRun || ctx.Err() != nil:
-		return "", err
-	default:
-		s.Note("warning: S3 cannot be read: %s", Printable(err.Error()))
-	}
-	return lender.URL.Qualified(), nil
+	return s.LendKeys(ctx, s, arg, isRun)
 }

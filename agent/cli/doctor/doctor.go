@@ -60,6 +60,8 @@ type Config struct {
 	Driver, Namespace, StorageNamespace, Kubeconfig string
 	RedisServer, RedisSentinel                      string
 	FFmpeg, HWAccel                                 string
+	// CheckFFmpeg reports whether FFmpeg and HWAccel can be used. It may be nil.
+	CheckFFmpeg func(context.Context) error
 	// GossipLabel is the agents' gossip_label.
 	GossipLabel string
 	// TLS names the local agent's files, if any. On a machine without an agent, only CA is

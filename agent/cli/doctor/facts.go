@@ -20,7 +20,6 @@ import (
 	"github.com/framedb/framedb/deploy/kubernetes"
 	"github.com/framedb/framedb/deploy/process"
 	"github.com/framedb/framedb/deploy/sockets"
-	"github.com/framedb/framedb/internal/cameras/video"
 	"github.com/framedb/framedb/internal/lib/certs"
 	"github.com/framedb/framedb/internal/lib/findings"
 )
@@ -116,9 +115,13 @@ func gatherFacts(ctx context.Context, cfg *Config, c *client.Client) *facts {
 }
 
 func (f *facts) inspectFFmpeg(ctx context.Context, cfg *Config) {
+	if cfg.CheckFFmpeg == nil {
+		return
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	f.ffmpeg = video.Check(ctx, video.Options{FFmpeg: cfg.FFmpeg, HWAccel: cfg.HWAccel})
+	f.ffmpeg = cfg.CheckFFmpeg(ctx)
 }
 
 func (f *facts) inspectTLS(cfg *Config) {

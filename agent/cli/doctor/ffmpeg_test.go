@@ -1,10 +1,13 @@
 package doctor
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/framedb/framedb/internal/cameras/video"
 )
 
 func TestDoctorNamesOldFFmpeg(t *testing.T) {
@@ -15,7 +18,8 @@ func TestDoctorNamesOldFFmpeg(t *testing.T) {
 	var f facts
 	var r report
 	for _, program := range []string{old, old + "-absent"} {
-		f.inspectFFmpeg(t.Context(), &Config{FFmpeg: program})
+		check := func(ctx context.Context) error { return video.Check(ctx, video.Options{FFmpeg: program}) }
+		f.inspectFFmpeg(t.Context(), &Config{CheckFFmpeg: check})
 		r.ffmpeg(&f)
 	}
 	if len(r.findings) != 1 || !strings.Contains(r.findings[0].What, "version 4.4.2, and video needs 5.1") {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/kubernetes"
-	"github.com/framedb/framedb/internal/cameras/video"
 	"github.com/framedb/framedb/internal/lib/findings"
+	"github.com/framedb/framedb/internal/lib/images"
 	"github.com/framedb/framedb/internal/lib/shell"
 )
 
@@ -65,9 +65,9 @@ func (r *report) tls(f *facts) {
 // ffmpeg says nothing of a machine without it, because only video needs it.
 func (r *report) ffmpeg(f *facts) {
 	const check Check = "ffmpeg"
-	if errors.Is(f.ffmpeg, video.ErrOldFFmpeg) {
+	if errors.Is(f.ffmpeg, images.ErrOldFFmpeg) {
 		r.add(check, Notice, f.ffmpeg.Error(), "install a newer one, such as conda-forge's, and put it in PATH or name it in the setting ffmpeg")
-	} else if errors.Is(f.ffmpeg, video.ErrNoAccelerator) {
+	} else if errors.Is(f.ffmpeg, images.ErrNoAccelerator) {
 		r.problem(check, "correct or remove the setting ffmpeg_hwaccel", "%s", f.ffmpeg)
 	}
 }

@@ -22,7 +22,8 @@ import (
 
 // Doctor is `framedb doctor`. It is here and not with the rest of the
 // command line because it reads the agent's configuration and asks Kubernetes.
-func Doctor() *cobra.Command {
+// Each of the additions completes the doctor's Config.
+func Doctor(additions ...func(*doctor.Config)) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "doctor",
@@ -49,11 +50,16 @@ labels, rbac (the agent's rights) and crd (TiDB Operator).`,
 			}
 			ctx, cancel := commandContext(cmd)
 			defer cancel()
-			findings, err := doctor.Examine(ctx, doctor.Config{
+			examination := doctor.Config{
 				Addrs: doctorAddrs(cmd, &cfg), Driver: cfg.Driver, Namespace: cfg.Namespace, StorageNamespace: cmp.Or(cfg.StorageNamespace, kubernetes.DefaultStorageNamespace), Kubeconfig: cfg.Kubeconfig,
 				RedisServer: cfg.RedisServer, RedisSentinel: cfg.RedisSentinel, GossipLabel: cfg.GossipLabel, TLS: authority(&cfg),
 				FFmpeg: cfg.FFmpeg, HWAccel: cfg.FFmpegHWAccel,
-			})
+			}
+			for _, add := range additions {
+				add(&examination)
+			}
+
+			findings, err := doctor.Examine(ctx, examination)
 			if err != nil {
 				return err
 			}

@@ -11,7 +11,7 @@ import (
 // AddCommands adds the commands of this subject to root.
 func AddCommands(a *command.App, root *cobra.Command) {
 	root.AddCommand(cameraCommand(a), sourceCommand(a), frameCommand(a), leaseCommand(a), ingestCommand(a),
-		ingestionCommand(a), recordingCommand(a), consumeCommand(a), groupCommand(a))
+		ingestionCommand(a), recordingCommand(a), consumeCommand(a), groupCommand(a), demoCommand(a))
 
 	type api = *client.Client
 	a.AddSimpleCommands(root, []command.SimpleCommand{

@@ -15,6 +15,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/cameras/filerun"
 	"github.com/framedb/framedb/internal/cameras/video"
+	"github.com/framedb/framedb/internal/lib/images"
 	"github.com/framedb/framedb/internal/lib/units"
 )
 
@@ -174,7 +175,7 @@ func runIngest(ctx context.Context, s *command.Session, source wire.SourceID, in
 	if err := wire.CheckLayout(o.decoding.Rotate, o.decoding.Fit); err != nil {
 		return command.Usagef(s.Cmd, "--%v", err)
 	}
-	if err := video.CheckAccelerator(o.decoding.HWAccel); err != nil {
+	if err := images.CheckAccelerator(o.decoding.HWAccel); err != nil {
 		return command.Usagef(s.Cmd, "--hwaccel: %v", err)
 	}
 	if s.Cmd.Flags().Changed("to") && o.period.To <= o.period.From {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/internal/cameras/video"
+	"github.com/framedb/framedb/internal/lib/images"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/internal/test/testkit/videotest"
 )
@@ -115,7 +116,7 @@ func TestFileIsProbedWithAndWithoutFFprobe(t *testing.T) {
 }
 
 func TestCheckNamesOldVersionAndMissingAccelerator(t *testing.T) {
-	for version, want := range map[string]error{"4.4.2-0ubuntu0.22.04.1": video.ErrOldFFmpeg, "n5.0.1": video.ErrOldFFmpeg, "5.1.9": nil, "10.0": nil, "N-1234-gabc": nil} {
+	for version, want := range map[string]error{"4.4.2-0ubuntu0.22.04.1": images.ErrOldFFmpeg, "n5.0.1": images.ErrOldFFmpeg, "5.1.9": nil, "10.0": nil, "N-1234-gabc": nil} {
 		script := filepath.Join(t.TempDir(), "ffmpeg") // not in parallel: a fork could keep it open for writing
 		if err := os.WriteFile(script, fmt.Appendf(nil, "#!/bin/sh\necho ffmpeg version %s Copyright\n", version), 0o700); err != nil {
 			t.Fatal(err)
@@ -124,7 +125,7 @@ func TestCheckNamesOldVersionAndMissingAccelerator(t *testing.T) {
 			t.Errorf("%s: %v", version, err)
 		}
 	}
-	if err := video.Check(t.Context(), video.Options{HWAccel: "-i"}); !errors.Is(err, video.ErrNoAccelerator) {
+	if err := video.Check(t.Context(), video.Options{HWAccel: "-i"}); !errors.Is(err, images.ErrNoAccelerator) {
 		t.Errorf("a malformed name: %v", err)
 	}
 }

@@ -46,7 +46,7 @@ func failureOf(err error) *Failure {
 	switch e, isNetwork := errors.AsType[*net.OpError](err); {
 	case errors.Is(err, images.ErrNoFFmpeg):
 		return &Failure{wire.CauseNoFFmpeg, "install version 5.1 or later, or name it in the agent's setting ffmpeg"}
-	case errors.Is(err, ErrOldFFmpeg) || errors.Is(err, ErrNoAccelerator):
+	case errors.Is(err, images.ErrOldFFmpeg) || errors.Is(err, images.ErrNoAccelerator):
 		return &Failure{wire.CauseBadFFmpeg, err.Error()}
 	case isNetwork && e.Op == "dial":
 		return &Failure{wire.CauseUnreachable, err.Error()}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/lib/images"
 )
 
 // pipeline is one ffmpeg with the readers of its outputs. It reads one frame ahead, so ffmpeg works
@@ -56,7 +57,7 @@ type part struct {
 // decode starts p, whose arguments name the input. more adds outputs.
 func decode(ctx context.Context, p *process, how plan, more ...string) (*pipeline, error) {
 	opts := how.Options
-	if err := cmp.Or(wire.CheckDecoding(opts.FPS, opts.Pixels, opts.Sizes), wire.CheckLayout(opts.Rotate, opts.Fit), CheckAccelerator(opts.HWAccel)); err != nil {
+	if err := cmp.Or(wire.CheckDecoding(opts.FPS, opts.Pixels, opts.Sizes), wire.CheckLayout(opts.Rotate, opts.Fit), images.CheckAccelerator(opts.HWAccel)); err != nil {
 		return nil, err
 	}
 	p.args = slices.Concat(how.decoderArgs(), p.args, how.outputs(), more)

@@ -10,6 +10,8 @@ import (
 // AddCommands adds the commands of this subject to root.
 func AddCommands(a *command.App, root *cobra.Command) {
 	root.AddCommand(jobCommand(a))
+	a.StatusSections = append(a.StatusSections, statusSection)
+	a.LendKeys = lendSessionKeys
 
 	a.AddSimpleCommands(root, []command.SimpleCommand{
 		{Group: "job", Use: "list [BUCKET|DIRECTORY]", Aliases: "ls", Short: "List the jobs with their counts",

@@ -50,7 +50,7 @@ func listJobs(ctx context.Context, s *command.Session, args []string) error {
 
 	s.NoteOutages(ctx, target.Bucket)
 	all, err := s.Client.Jobs(ctx, target.Bucket)
-	if err := s.Result(command.NotNil(all.Jobs), err, func() { JobTable(s, all.Jobs...) }); err != nil {
+	if err := s.Result(command.NotNil(all.Jobs), err, func() { jobTable(s, all.Jobs...) }); err != nil {
 		return err
 	}
 
@@ -60,7 +60,7 @@ func listJobs(ctx context.Context, s *command.Session, args []string) error {
 	return nil
 }
 
-func JobTable(s *command.Session, all ...wire.Job) {
+func jobTable(s *command.Session, all ...wire.Job) {
 	t := command.NewTable(s.Out, "BUCKET", "JOB", "FOLDER", "VERSION", "DONE", "LEFT", "FAILED", "WORKERS", "STATE")
 	for i := range all {
 		j := &all[i]
@@ -121,7 +121,7 @@ func showJob(ctx context.Context, s *command.Session, args []string) error {
 
 	j, err := job.Status(ctx)
 	return s.Result(j, err, func() {
-		JobTable(s, j)
+		jobTable(s, j)
 		if read := j.ReadLocally + j.ReadRemotely; read > 0 {
 			fmt.Fprintf(s.Out, "\nread on their own node: %d of %d (%d %%)\n", j.ReadLocally, read, 100*j.ReadLocally/read)
 		}

@@ -12,14 +12,15 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/keyloan"
 	"github.com/framedb/framedb/internal/lib/caller"
+	"github.com/framedb/framedb/internal/lib/personal"
 	"github.com/framedb/framedb/internal/persistent/s3url"
 )
 
 // readingS3 lets a command lend its AWS credentials for a URL.
 func readingS3(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().Bool(command.AnonymousFlag, false, "read s3://BUCKET/PREFIX/ without credentials, from a public bucket")
+	cmd.Flags().Bool(anonymousFlag, false, "read s3://BUCKET/PREFIX/ without credentials, from a public bucket")
 	cmd.PreRunE = func(cmd *cobra.Command, args []string) error {
-		if cmd.Flags().Changed(command.AnonymousFlag) && !s3url.Is(command.Argument(args, 0, "")) {
+		if cmd.Flags().Changed(anonymousFlag) && !s3url.Is(command.Argument(args, 0, "")) {
 			return command.Usagef(cmd, "--anonymous is for a public bucket in S3: give s3://BUCKET/PREFIX/, or leave it out")
 		}
 
@@ -82,4 +83,37 @@ func lendKeys(ctx context.Context, in io.Reader, out io.Writer) error {
 	}
 	_, err = io.Copy(io.Discard, in)
 	return err
+}
+
+// anonymousFlag also marks the commands that read S3. The others need no credentials.
+const anonymousFlag = "anonymous"
+
+// lendSessionKeys is command.App.LendKeys.
+func lendSessionKeys(ctx context.Context, s *command.Session, arg string, isRun bool) (string, error) {
+	home, err := personal.FindHome()
+	if err != nil {
+		return "", err
+	}
+	isAnonymous, noFlag := s.Cmd.Flags().GetBool(anonymousFlag)
+	lender, err := keyloan.NewLender(ctx, home.Socket(), arg, isAnonymous)
+	if err != nil {
+		return "", err
+	}
+	if noFlag != nil && !isRun {
+		return lender.URL.Qualified(), nil
+	}
+
+	end, err := lender.Lend(ctx)
+	switch {
+	case err == nil:
+		s.Closers = append(s.Closers, func() error {
+			end()
+			return nil
+		})
+	case isRun || ctx.Err() != nil:
+		return "", err
+	default:
+		s.Note("warning: S3 cannot be read: %s", command.Printable(err.Error()))
+	}
+	return lender.URL.Qualified(), nil
 }

@@ -83,3 +83,6 @@ func Advice(f *wire.Finding) string {
 	}
 	return f.Remedy + " (" + f.Command + ")"
 }
+
+// MaxListedSources limits the sources that the status lists individually.
+const MaxListedSources = 20

@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"image"
+	"regexp"
 )
 
 // Thumbnails leave videos, and the pictures that Go cannot decode, to ffmpeg. This file has what both sides name.
+// The configuration and the doctor name some of it too.
 
 // MaxPosterMemory bounds ffmpeg as a whole, which decodes frames of each track when it opens a file.
 const MaxPosterMemory = 512 << 20
@@ -14,6 +16,10 @@ const MaxPosterMemory = 512 << 20
 var (
 	// ErrNoFFmpeg is returned when the program cannot be found.
 	ErrNoFFmpeg = errors.New("ffmpeg is not installed")
+	// ErrOldFFmpeg is returned for a version before 5.1.
+	ErrOldFFmpeg = errors.New("ffmpeg is too old")
+	// ErrNoAccelerator is returned when ffmpeg cannot use the configured accelerator.
+	ErrNoAccelerator = errors.New("the accelerator is not available")
 	// ErrPosterMemory is returned when ffmpeg has been ended because of its memory.
 	ErrPosterMemory = fmt.Errorf("it needs more than %d MiB to decode", MaxPosterMemory>>20)
 	// ErrNoPoster is returned when ffmpeg gives no frame of a video.
@@ -46,4 +52,16 @@ type Photo struct {
 	Orientation int
 	// OnWhite takes a fourth channel for alpha, and puts the image on white.
 	OnWhite bool
+}
+
+var accelerator = regexp.MustCompile(`^[a-z][a-z0-9]{1,31}$`)
+
+// CheckAccelerator refuses what cannot be the name of an accelerator. The empty name means none.
+//
+// Errors: ErrNoAccelerator.
+func CheckAccelerator(name string) error {
+	if name != "" && !accelerator.MatchString(name) {
+		return fmt.Errorf("%w: %.40q is no name of one; give auto, or one of `ffmpeg -hwaccels`, such as vaapi or cuda", ErrNoAccelerator, name)
+	}
+	return nil
 }

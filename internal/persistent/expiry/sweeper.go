@@ -24,7 +24,7 @@ type Config struct {
 	// CatchUp returns nil once View has all changes that were acknowledged before the call.
 	CatchUp  func(context.Context) error
 	Catalogs bodies.Catalogs
-	// FindDeriver returns what knows the objects of a bucket's jobs.
+	// FindDeriver returns what knows the objects of a bucket's jobs. It may be nil.
 	FindDeriver func(context.Context, bodies.Catalogs, wire.FrameDBID) (bodies.Deriver, error)
 	// Trusts gets the time that a bucket's database has just given, and reports whether objects may be
 	// deleted by it.

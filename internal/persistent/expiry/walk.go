@@ -101,15 +101,17 @@ func (w *walk) after(key objects.Key) string {
 }
 
 func (w *walk) deleteAll(ctx context.Context, due []bodies.Due) (err error) {
-	if len(due) > 0 && w.deriver == nil {
+	if len(due) > 0 && w.deriver == nil && w.cfg.FindDeriver != nil {
 		if w.deriver, err = w.cfg.FindDeriver(ctx, w.cfg.Catalogs, w.bucket); err != nil {
 			return err
 		}
 	}
 
 	for some := range slices.Chunk(due, deletedAtOnce) {
-		if err := w.deriver.AddDerived(ctx, some); err != nil {
-			return err
+		if w.deriver != nil {
+			if err := w.deriver.AddDerived(ctx, some); err != nil {
+				return err
+			}
 		}
 
 		for len(some) > 0 {

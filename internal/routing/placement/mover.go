@@ -331,7 +331,7 @@ func (m *Mover) paced(departures []departure) (due []departure) {
 // move takes the path of framedb source reassign.
 func (m *Mover) move(ctx context.Context, d departure) error {
 	// A dead Redis has no groups to copy, and would cost each move a timeout.
-	if (!d.dead && !d.lost) || d.redisAnswers {
+	if m.Groups != nil && ((!d.dead && !d.lost) || d.redisAnswers) {
 		if err := m.Groups.PrepareMove(ctx, d.Source, d.NodeTag, d.to.name); err != nil {
 			return err
 		}
@@ -355,7 +355,9 @@ func (m *Mover) move(ctx context.Context, d departure) error {
 		return err
 	}
 
-	m.Groups.Committed(ctx, cmd, result.Index)
+	if m.Groups != nil {
+		m.Groups.Committed(ctx, cmd, result.Index)
+	}
 	m.Logger.Info("moved a placed source", "source", d.Source, "from", d.Cluster, "to", d.to.name, "node_is_dead", d.dead, "cause", d.cause)
 	return nil
 }

@@ -191,7 +191,7 @@ type Clearing = func(names ...wire.ClusterName) error
 func (m *Mover) Clear(ctx context.Context, names ...wire.ClusterName) error {
 	reassign := func(cmd state.ReassignSource) (wire.Mapping, error) {
 		res, err := m.Store.Propose(ctx, "", cmd)
-		if err == nil {
+		if err == nil && m.Groups != nil {
 			m.Groups.Committed(ctx, cmd, res.Index)
 		}
 		return wire.Mapping{}, err

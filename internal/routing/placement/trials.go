@@ -46,6 +46,10 @@ func NewTrials(seesPicture func(context.Context, wire.SourceID) bool) *Trials {
 // follow tries the wanted cameras in the background, and soon forgets all others. It returns those that
 // have given a picture.
 func (t *Trials) follow(wanted []wire.SourceID, now time.Time) (sees []wire.SourceID) {
+	if t == nil { // an agent without cameras
+		return nil
+	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.closed {

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/framedb/framedb/agent"
 	"github.com/framedb/framedb/agent/cli"
 	"github.com/framedb/framedb/agent/cli/doctor"
-	"github.com/framedb/framedb/agent/cli/local"
 	"github.com/framedb/framedb/internal/test/testkit/agenttest"
 )
 
@@ -17,7 +17,7 @@ import (
 func runDoctor(t testing.TB, addr string, args ...string) (string, error) {
 	t.Helper()
 	root := cli.NewRoot("test")
-	root.AddCommand(local.Doctor())
+	agent.AddCommands(root)
 	var out bytes.Buffer
 	root.SetOut(&out)
 	root.SetErr(&out)

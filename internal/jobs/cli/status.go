@@ -10,7 +10,6 @@ import (
 
 	"github.com/framedb/framedb/agent/cli/command"
 	"github.com/framedb/framedb/client/wire"
-	jobcli "github.com/framedb/framedb/internal/jobs/cli"
 	"github.com/framedb/framedb/internal/lib/findings"
 )
 
@@ -26,7 +25,12 @@ type statusJobs struct {
 	areLate bool
 }
 
-// fetchStatusJobs returns no error, because `status` is needed most when something is broken, and its findings name that.
+// statusSection is the command.StatusSection of the jobs.
+func statusSection(ctx context.Context, s *command.Session, st *wire.Status) (show func()) {
+	counted := fetchStatusJobs(ctx, s, st)
+	return func() { printStatusJobs(s, counted) }
+}
+
 func fetchStatusJobs(ctx context.Context, s *command.Session, st *wire.Status) statusJobs {
 	isServingBucket := func(p wire.PersistentInstance) bool { return p.Bodies != nil && findings.Answers(&p) }
 	if !slices.ContainsFunc(st.Storage, isServingBucket) {
@@ -47,8 +51,8 @@ func printStatusJobs(s *command.Session, counted statusJobs) {
 		fmt.Fprintln(s.Out, s.Advice("\nthe jobs take longer to count; see framedb job list"))
 	case len(counted.list) > 0:
 		fmt.Fprintln(s.Out)
-		jobcli.JobTable(s, worstFirst(counted.list, jobUrgency)...)
-		noteMore(s, len(counted.list), "framedb job list")
+		jobTable(s, command.WorstFirst(counted.list, jobUrgency)...)
+		s.NoteMore(len(counted.list), "framedb job list")
 	}
 
 	if len(counted.unreachable) > 0 {

@@ -36,9 +36,9 @@ func cameraFindings(inputs []wire.IngestInput) (list []wire.Finding) {
 		}
 		list = append(list, f)
 	}
-	if len(list) > MaxListedSources {
-		list[MaxListedSources].What = fmt.Sprintf("%d more cameras have problems on node %s", len(list)-MaxListedSources, list[0].Node)
-		list[MaxListedSources].Source, list = "", list[:MaxListedSources+1]
+	if len(list) > findings.MaxListedSources {
+		list[findings.MaxListedSources].What = fmt.Sprintf("%d more cameras have problems on node %s", len(list)-findings.MaxListedSources, list[0].Node)
+		list[findings.MaxListedSources].Source, list = "", list[:findings.MaxListedSources+1]
 	}
 	return list
 }
@@ -55,16 +55,16 @@ func recordURLFinding(in wire.IngestInput) wire.Finding {
 
 // strandedCameras returns the cameras whose node is dead or removed, by node. Only the first live
 // agent returns any, so that a sum over the agents counts each once, also without a leader.
-func (n *Parts) strandedCameras() map[wire.NodeName][]*wire.Ingestion {
+func (n *Node) strandedCameras() map[wire.NodeName][]*wire.Ingestion {
 	alive := map[wire.NodeName]bool{}
 	for _, m := range n.Members() {
-		if m.Alive && m.Name < n.Node {
+		if m.Alive && m.Name < n.Name {
 			return nil
 		}
 		alive[m.Name] = m.Alive
 	}
 
-	v := n.Store.View()
+	v := n.View()
 	stranded := map[wire.NodeName][]*wire.Ingestion{}
 	for _, row := range v.Ingestions() {
 		if node := v.CameraNode(row); node != "" && !alive[node] {
@@ -95,6 +95,3 @@ func strandedCameraFindings(stranded map[wire.NodeName][]*wire.Ingestion) (list 
 	}
 	return list
 }
-
-// MaxListedSources limits the sources that the status lists individually.
-const MaxListedSources = 20
