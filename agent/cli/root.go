@@ -9,6 +9,7 @@ import (
 
 	"github.com/framedb/framedb/agent/cli/clusters"
 	"github.com/framedb/framedb/agent/cli/command"
+	"github.com/framedb/framedb/agent/cli/sources"
 	"github.com/framedb/framedb/agent/cli/storage"
 	cameracli "github.com/framedb/framedb/internal/cameras/cli"
 	jobcli "github.com/framedb/framedb/internal/jobs/cli"
@@ -27,6 +28,7 @@ func newRoot(a *command.App, version string) *cobra.Command {
 func addCommands(a *command.App, root *cobra.Command) {
 	clusters.AddCommands(a, root)
 	storage.AddCommands(a, root)
+	sources.AddCommands(a, root)
 	addTokenCommands(a, root)
 	root.AddCommand(statusCommand(a), exportCommand(a), applyCommand(a), openCommand(a), versionCommand())
 

@@ -9,17 +9,6 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-func TestCameraTableSaysWhyRecordURLGivesNoVideo(t *testing.T) {
-	var out strings.Builder
-	s := command.Session{App: &command.App{}, Out: &out}
-	status := wire.CameraStatus{State: wire.CameraStreaming, RecordState: wire.CameraDown, RecordTrouble: "login refused"}
-
-	cameraTable(&s, []wire.IngestInput{{Source: "gate", Camera: &status}})
-	if want := "its record URL gives no video: login refused"; !strings.Contains(out.String(), want) {
-		t.Errorf("got %q, want %q in it", out.String(), want)
-	}
-}
-
 func TestCameraChangeReportsRecordURLOnce(t *testing.T) {
 	const start = "gate is streaming on n1\n"
 	for _, c := range []struct {

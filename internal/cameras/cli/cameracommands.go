@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/agent/cli/command"
+	"github.com/framedb/framedb/agent/cli/sources"
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
 )
@@ -46,7 +47,7 @@ user:password@ into it. If the recording shows an event 200 ms after its result,
 		Example:           "  framedb camera add gate rtsp://192.0.2.7/main --login-file login.txt --fps 5 --record archive",
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: a.Run(func(ctx context.Context, s *command.Session, args []string) (err error) {
-			flags.camera.URL = args[1]
+			flags.Camera.URL = args[1]
 			if add.CameraSettings, err = flags.named(s.Cmd, args[0]); err != nil {
 				return err
 			}
@@ -97,7 +98,7 @@ The agent reconnects, and the command waits for a picture like framedb camera ad
 	}
 
 	flags.add(a, cmd)
-	cmd.Flags().StringVar(&flags.camera.URL, "url", "", "the camera's URL; the stored login stays if the protocol, host and port do")
+	cmd.Flags().StringVar(&flags.Camera.URL, "url", "", "the camera's URL; the stored login stays if the protocol, host and port do")
 	return cmd
 }
 
@@ -136,7 +137,7 @@ func printRecord(s *command.Session, c *wire.Camera) {
 
 	switch state := c.Status.RecordState; {
 	case c.Record.URL == "" || state == wire.CameraStreaming:
-		fmt.Fprintln(s.Out, "it is", recordCell(c.Record))
+		fmt.Fprintln(s.Out, "it is", sources.RecordCell(c.Record))
 	case state == wire.CameraConnecting:
 		fmt.Fprintln(s.Out, s.Advice("an agent is connecting to its record URL: see framedb camera list"))
 	}
@@ -167,7 +168,7 @@ func cameraList(s *command.Session, all []wire.Camera) {
 
 		var recording string
 		if r := c.Record; r != nil {
-			recording = fmt.Sprintf("%s for %s", r.Instance, command.KeepText(cmp.Or(r.Keep, wire.DefaultRecordKeep))) + recordURLCell(r)
+			recording = fmt.Sprintf("%s for %s", r.Instance, command.KeepText(cmp.Or(r.Keep, wire.DefaultRecordKeep))) + sources.RecordURLCell(r)
 			pixels = command.IfSet(!r.Only, pixels)
 		}
 		t.Row(c.Source, c.Status.URL, c.Status.Node, c.Status.State, c.Status.Size, rateCell(c), pixels, recording, c.Trouble)

@@ -6,19 +6,20 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/agent/cli/command"
+	"github.com/framedb/framedb/agent/cli/sources"
 	"github.com/framedb/framedb/client/wire"
 )
 
 // settingsFlags are the flags that camera add and camera update share.
 type settingsFlags struct {
-	cameraFlags
+	sources.CameraFlags
 	decoding wire.IngestionSpec
 	wait     time.Duration
 	noWait   bool
 }
 
 func (fl *settingsFlags) add(a *command.App, cmd *cobra.Command) {
-	fl.addSettings(cmd, &fl.decoding, "")
+	fl.AddSettings(cmd, &fl.decoding, "")
 
 	f := cmd.Flags()
 	f.StringVar((*string)(&fl.decoding.Pixels), "pixels", "", "the format of the frames: jpeg, or bgr24 for raw pixels")
@@ -39,29 +40,29 @@ func (fl *settingsFlags) waitTime() time.Duration {
 func (fl *settingsFlags) named(cmd *cobra.Command, source string) (settings wire.CameraSettings, err error) {
 	given := cmd.Flags().Changed
 	switch {
-	case given("record") && fl.record.Instance == "":
+	case given("record") && fl.Record.Instance == "":
 		return settings, command.Usagef(cmd, "--record needs a bucket. To end a recording, run: framedb recording stop %s", source)
-	case given("record-keep") && fl.keep < time.Millisecond:
+	case given("record-keep") && fl.Keep < time.Millisecond:
 		return settings, command.Usagef(cmd, "--record-keep needs a positive duration")
 	}
 
-	if fl.loginFile != "" {
-		if err := fl.readLogin(cmd, "--login-file"); err != nil {
+	if fl.LoginFile != "" {
+		if err := fl.ReadLogin(cmd, "--login-file"); err != nil {
 			return settings, err
 		}
 	}
-	if fl.caFile != "" {
-		if err := fl.readCA(cmd, "--ca-file"); err != nil {
+	if fl.CAFile != "" {
+		if err := fl.ReadCA(cmd, "--ca-file"); err != nil {
 			return settings, err
 		}
 	}
 
 	return wire.CameraSettings{
-		URL:        fl.camera.URL,
-		Login:      ifGiven(cmd, "login-file", fl.camera.Login),
-		CA:         ifGiven(cmd, "ca-file", fl.camera.CA),
-		Insecure:   ifGiven(cmd, "insecure", fl.camera.Insecure),
-		Node:       ifGiven(cmd, "node", fl.camera.Node),
+		URL:        fl.Camera.URL,
+		Login:      ifGiven(cmd, "login-file", fl.Camera.Login),
+		CA:         ifGiven(cmd, "ca-file", fl.Camera.CA),
+		Insecure:   ifGiven(cmd, "insecure", fl.Camera.Insecure),
+		Node:       ifGiven(cmd, "node", fl.Camera.Node),
 		FPS:        ifGiven(cmd, "fps", fl.decoding.FPS),
 		Pixels:     fl.decoding.Pixels,
 		Sizes:      ifGiven(cmd, "sizes", command.NotNil(fl.decoding.Sizes)),
@@ -69,12 +70,12 @@ func (fl *settingsFlags) named(cmd *cobra.Command, source string) (settings wire
 		Rotate:     ifGiven(cmd, "rotate", fl.decoding.Rotate),
 		Fit:        fl.decoding.Fit,
 		OnDemand:   ifGiven(cmd, "on-demand", fl.decoding.OnDemand),
-		Record:     fl.record.Instance,
-		RecordKeep: ifGiven(cmd, "record-keep", fl.keep.Milliseconds()),
-		RecordOnly: ifGiven(cmd, "record-only", fl.record.Only),
+		Record:     fl.Record.Instance,
+		RecordKeep: ifGiven(cmd, "record-keep", fl.Keep.Milliseconds()),
+		RecordOnly: ifGiven(cmd, "record-only", fl.Record.Only),
 
-		RecordURL:    ifGiven(cmd, "record-url", fl.record.URL),
-		RecordOffset: ifGiven(cmd, "record-offset", fl.offset.Milliseconds()),
+		RecordURL:    ifGiven(cmd, "record-url", fl.Record.URL),
+		RecordOffset: ifGiven(cmd, "record-offset", fl.Offset.Milliseconds()),
 	}, nil
 }
 

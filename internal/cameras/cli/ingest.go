@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/agent/cli/command"
+	"github.com/framedb/framedb/agent/cli/sources"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
@@ -121,7 +122,7 @@ On a terminal, or with --watch, the display refreshes every second.`,
 			case len(args)+len(o.objects) > 0:
 				return command.Usagef(s.Cmd, "give --source, the source that these frames belong to")
 			}
-			return ingestStatus(ctx, s, "", o.watch || s.Terminal(s.Out) && !s.JSON())
+			return sources.IngestStatus(ctx, s, "", o.watch || s.Terminal(s.Out) && !s.JSON())
 		}),
 	}
 	f := cmd.Flags()
@@ -143,12 +144,11 @@ On a terminal, or with --watch, the display refreshes every second.`,
 	f.Var(&o.shard, "shard", "send only this part of the files, such as 2/8; a file's name decides its part")
 	f.IntVar(&o.window, "window", 0, "pause a run at this many unfinished frames (default: 64, or what the consumers' batches need)")
 	o.run.add(cmd)
-	addPictureFlags(cmd, &o.decoding.Keyframes, &o.decoding.Rotate, &o.decoding.Fit)
+	sources.AddPictureFlags(cmd, &o.decoding.Keyframes, &o.decoding.Rotate, &o.decoding.Fit)
 	f.StringVar(&o.decoding.HWAccel, "hwaccel", "", "decode videos with this accelerator of ffmpeg, such as vaapi or cuda; auto falls back to software")
 	f.BoolVar(&o.decoding.DirectRead, "direct-read", true, "copy raw pixels straight out of ffmpeg's memory, where a self-test passes")
 	f.StringVar(&o.start, "start", "", "the time at which the first video begins, in RFC 3339 (default: its creation time, else now)")
 	command.Must(cmd.RegisterFlagCompletionFunc("source", a.CompleteSources(nil)))
-	cmd.AddCommand(ingestStatusCommand(a))
 	return cmd
 }
 

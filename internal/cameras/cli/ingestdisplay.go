@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/agent/cli/command"
+	"github.com/framedb/framedb/agent/cli/sources"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/cameras/filerun"
 	"github.com/framedb/framedb/internal/lib/retry"
@@ -68,7 +69,7 @@ func (d *ingestDisplay) write(text string) {
 // draw shows the files of a run, or else rate, lag and spool, until ctx ends.
 func (d *ingestDisplay) draw(ctx context.Context, totals func() filerun.Summary) {
 	last, at := 0, time.Now()
-	for retry.Sleep(ctx, ratePause/2) {
+	for retry.Sleep(ctx, sources.RatePause/2) {
 		sum := totals()
 		rate := float64(sum.Frames-last) / time.Since(at).Seconds()
 		last, at = sum.Frames, time.Now()
@@ -100,7 +101,7 @@ func spoolLine(st wire.IngestStatus) string {
 		frames += l.SpoolFrames
 		lag = max(lag, l.LagMS)
 	}
-	return fmt.Sprintf(", %d on disk, lag %s", frames, lagOf(lag))
+	return fmt.Sprintf(", %d on disk, lag %s", frames, sources.LagOf(lag))
 }
 
 // printIngested prints the summary of a call of package filerun, also beside an error, and returns the

@@ -13,6 +13,7 @@ import (
 
 	"github.com/framedb/framedb/agent/cli/clitest"
 	"github.com/framedb/framedb/agent/cli/command"
+	"github.com/framedb/framedb/internal/memory/framewrite"
 )
 
 // files writes the given files into a new directory.
@@ -71,7 +72,12 @@ func TestIngestFailsOnPipeWithoutFrames(t *testing.T) {
 func TestFramePutAcceptsIngestInputs(t *testing.T) {
 	dir := files(t, map[string][]byte{"half.png": gray(9, 9)[:40], "two.png": append(gray(2, 2), gray(2, 2)...), "whole.png": gray(7, 5), "x.gif": []byte("GIF89a")})
 	for name, want := range map[string]string{"half.png": "the stream ends in the middle of it", "two.png": "it has 2 pictures", "x.gif": "is broken", "whole.png": ""} {
-		p, err := readPicture(nil, filepath.Join(dir, name), "")
+		data, err := os.ReadFile(filepath.Join(dir, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		p, err := framewrite.PictureOf(data, name, "")
 		if want == "" && (err != nil || p.Name != "7x5") || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: %s, %v", name, p.Name, err)
 		}

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/agent/cli/command"
+	"github.com/framedb/framedb/agent/cli/sources"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/persistent/recorded"
 )
 
 func recordingStart(a *command.App) *cobra.Command {
@@ -51,8 +51,8 @@ such as recordings/gate/2026-12-25/10/00-07.120.ts.`,
 				return command.WithFlagName(err, map[string]string{"instance": "--to", "keep_ms": "--keep (in ms)"})
 			}
 
-			noteRecording(ctx, s, &in)
-			return s.Print(in, func() { fmt.Fprintln(s.Out, in.Source, "is", recordCell(in.Record)) })
+			sources.NoteRecording(ctx, s, &in)
+			return s.Print(in, func() { fmt.Fprintln(s.Out, in.Source, "is", sources.RecordCell(in.Record)) })
 		}),
 	}
 
@@ -85,7 +85,7 @@ recording start --to NEW stores them in another one. Only --discard-unstored del
 			case discard && (err == nil || errors.Is(err, wire.ErrNotFound)): // it may have been stopped before
 				return discardUnstored(ctx, s, of)
 			case err == nil:
-				noteUnstoredOf(ctx, s, of)
+				sources.NoteUnstoredOf(ctx, s, of)
 			}
 			return err
 		}),
@@ -112,21 +112,6 @@ func checkSourceOrStage(s *command.Session, args []string, stage wire.GroupName)
 		return command.Usagef(s.Cmd, "give either SOURCE or --stage")
 	}
 	return nil
-}
-
-func noteUnstoredOf(ctx context.Context, s *command.Session, of wire.RecordingOf) {
-	s.NoteUnstored(ctx, func(w wire.WaitingSegments) bool { return recorded.Of(w.Source, w.Results) == of })
-}
-
-// withUnstoredOfSource follows an action that ends the recording of its argument with noteUnstored.
-func withUnstoredOfSource(run command.Action) command.Action {
-	return func(ctx context.Context, s *command.Session, args []string) error {
-		err := run(ctx, s, args)
-		if err == nil {
-			noteUnstoredOf(ctx, s, wire.RecordingOf{Source: wire.SourceID(args[0])})
-		}
-		return err
-	}
 }
 
 // discardUnstored is recording stop --discard-unstored, after the stop.

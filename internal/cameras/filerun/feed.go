@@ -16,6 +16,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/cameras/video"
 	"github.com/framedb/framedb/internal/lib/images"
+	"github.com/framedb/framedb/internal/memory/framewrite"
 )
 
 // feeder sends the frames in files. Each frame has an ID, so a retry creates no duplicate.
@@ -92,7 +93,7 @@ func (f *feeder) file(ctx context.Context, input ingestInput) error {
 		if err != nil {
 			return err
 		}
-		picture, err := PictureOf(data, input.path, f.opts.Size)
+		picture, err := framewrite.PictureOf(data, input.path, f.opts.Size)
 		if err != nil {
 			return err
 		}

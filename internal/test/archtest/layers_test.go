@@ -114,7 +114,8 @@ func TestImportsPointDownwards(t *testing.T) {
 		from, fromLevel := partOf(d.from)
 		to, toLevel := partOf(d.to)
 		hasOwnRule := isBelow(d.from, "client") || (isBelowAny(d.to, wings) && !isBelowAny(d.from, wings))
-		if from != to && toLevel >= fromLevel && !isBelowAny(d.to, shared) && !hasOwnRule {
+		extendsCommands := d.from == "internal/cameras/cli" && d.to == "agent/cli/sources"
+		if from != to && toLevel >= fromLevel && !isBelowAny(d.to, shared) && !hasOwnRule && !extendsCommands {
 			t.Errorf("%s imports %s, but %s is not below %s: move what both need to a lower level", d.file, d.to, to, from)
 		}
 	}

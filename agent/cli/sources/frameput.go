@@ -1,4 +1,4 @@
-package cli
+package sources
 
 import (
 	"cmp"
@@ -13,7 +13,6 @@ import (
 
 	"github.com/framedb/framedb/agent/cli/command"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/cameras/filerun"
 	"github.com/framedb/framedb/internal/lib/textfile"
 	"github.com/framedb/framedb/internal/lib/units"
 	"github.com/framedb/framedb/internal/memory/framewrite"
@@ -193,7 +192,7 @@ func readPicture(stdin io.Reader, name, size string) (framewrite.Size, error) {
 	if err != nil {
 		return framewrite.Size{}, err
 	}
-	return filerun.PictureOf(data, name, size)
+	return framewrite.PictureOf(data, name, size)
 }
 
 func writtenTable(s *command.Session, all []putOutput) {

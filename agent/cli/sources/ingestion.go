@@ -1,4 +1,4 @@
-package cli
+package sources
 
 import (
 	"context"
@@ -28,7 +28,7 @@ type ingestionFlags struct {
 	linger, ttl, keepTo time.Duration
 	queue               wire.IngestQueue
 	directory           wire.IngestDirectory
-	video               cameraFlags
+	video               CameraFlags
 }
 
 func ingestionSet(a *command.App) *cobra.Command {
@@ -103,7 +103,7 @@ func printIngestion(ctx context.Context, s *command.Session, in *wire.Ingestion)
 		}
 		s.Note("files in %s are deleted when %s are stored: give --directory-done DIR to keep them", d.Path, stored)
 	}
-	noteRecording(ctx, s, in)
+	NoteRecording(ctx, s, in)
 	return s.Print(in, func() { ingestionTable(s, []wire.Ingestion{*in}) })
 }
 
@@ -221,7 +221,7 @@ func fromCell(spec *wire.IngestionSpec) string {
 		parts = append(parts, cameraCell(spec))
 	}
 	if spec.Record != nil {
-		parts = append(parts, recordCell(spec.Record))
+		parts = append(parts, RecordCell(spec.Record))
 	}
 	return strings.Join(parts, ", ")
 }
@@ -229,9 +229,9 @@ func fromCell(spec *wire.IngestionSpec) string {
 // recorderTimeout is how long a command waits for the group of a recording.
 const recorderTimeout = 3 * time.Second
 
-// noteRecording warns of settings under which groups or a recording get no frames. Otherwise it
+// NoteRecording warns of settings under which groups or a recording get no frames. Otherwise it
 // waits for the recording's group, so that a script's next frames are recorded.
-func noteRecording(ctx context.Context, s *command.Session, in *wire.Ingestion) {
+func NoteRecording(ctx context.Context, s *command.Session, in *wire.Ingestion) {
 	byGroup := recorded.ByGroup(&in.IngestionSpec)
 	if in.Target == "" && !byGroup {
 		return
@@ -275,4 +275,19 @@ func howToMap(source wire.SourceID) string {
 		return "start the stage " + stage + ", which maps it; if that is no stage, run " + command
 	}
 	return command
+}
+
+func NoteUnstoredOf(ctx context.Context, s *command.Session, of wire.RecordingOf) {
+	s.NoteUnstored(ctx, func(w wire.WaitingSegments) bool { return recorded.Of(w.Source, w.Results) == of })
+}
+
+// WithUnstoredOfSource follows an action that ends the recording of its argument with NoteUnstoredOf.
+func WithUnstoredOfSource(run command.Action) command.Action {
+	return func(ctx context.Context, s *command.Session, args []string) error {
+		err := run(ctx, s, args)
+		if err == nil {
+			NoteUnstoredOf(ctx, s, wire.RecordingOf{Source: wire.SourceID(args[0])})
+		}
+		return err
+	}
 }

@@ -1,6 +1,7 @@
-package cli
+package sources
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -21,15 +22,15 @@ func ingestStatusCommand(a *command.App) *cobra.Command {
 the cameras, queues and directories that it reads. LAG is the age of the oldest frame on disk.`,
 		ValidArgsFunction: a.CompleteSources(nil),
 		RunE: a.Run(func(ctx context.Context, s *command.Session, args []string) error {
-			return ingestStatus(ctx, s, wire.SourceID(command.Argument(args, 0, "")), watch)
+			return IngestStatus(ctx, s, wire.SourceID(command.Argument(args, 0, "")), watch)
 		}),
 	}
 	cmd.Flags().BoolVar(&watch, "watch", false, "refresh every second")
 	return cmd
 }
 
-// ratePause is the interval over which rates are measured.
-const ratePause = time.Second
+// RatePause is the interval over which rates are measured.
+const RatePause = time.Second
 
 // ingestRates is a status together with the rates since the previous status.
 type ingestRates struct {
@@ -39,13 +40,14 @@ type ingestRates struct {
 	BytesPerSecond  []float64 `json:"bytes_per_second"`
 }
 
-func ingestStatus(ctx context.Context, s *command.Session, source wire.SourceID, watch bool) error {
+// IngestStatus prints the rates of one source, or of all if source is empty.
+func IngestStatus(ctx context.Context, s *command.Session, source wire.SourceID, watch bool) error {
 	before, err := s.Client.IngestStatus(ctx, source)
 	if err != nil {
 		return err
 	}
 	for at := time.Now(); ; {
-		if !retry.Sleep(ctx, ratePause) {
+		if !retry.Sleep(ctx, RatePause) {
 			return ctx.Err()
 		}
 		after, err := s.Client.IngestStatus(ctx, source)
@@ -87,7 +89,7 @@ func ratesOf(before, after wire.IngestStatus, seconds float64) ingestRates {
 
 func ingestStatusTables(s *command.Session, now *ingestRates) {
 	fmt.Fprintf(s.Out, "node %s: %s in memory, %d frames (%s) on disk, lag %s\n",
-		now.Node, command.FormatBytes(now.MemoryBytes), now.SpoolFrames, command.FormatBytes(now.SpoolBytes), lagOf(now.LagMS))
+		now.Node, command.FormatBytes(now.MemoryBytes), now.SpoolFrames, command.FormatBytes(now.SpoolBytes), LagOf(now.LagMS))
 	if len(now.Lanes) > 0 {
 		laneTable(s, now)
 	}
@@ -107,7 +109,7 @@ func laneTable(s *command.Session, now *ingestRates) {
 	t := command.NewTable(s.Out, "SOURCE", "TARGET", "FRAMES/S", "BYTES/S", "IN MEMORY", "ON DISK", "LAG", "TROUBLE")
 	for i, l := range now.Lanes {
 		t.Row(l.Source, l.Target, fmt.Sprintf("%.1f", now.FramesPerSecond[i]), command.FormatBytes(int64(now.BytesPerSecond[i])),
-			l.MemoryFrames, l.SpoolFrames, lagOf(l.LagMS), l.Trouble)
+			l.MemoryFrames, l.SpoolFrames, LagOf(l.LagMS), l.Trouble)
 	}
 	t.Flush()
 }
@@ -137,6 +139,23 @@ func skippedFiles(all []wire.IngestSkipped) (n int) {
 	return n
 }
 
-func lagOf(ms int64) time.Duration {
+func LagOf(ms int64) time.Duration {
 	return (time.Duration(ms) * time.Millisecond).Round(100 * time.Millisecond)
+}
+
+// cameraTable shows the inputs that are cameras, and returns the others.
+func cameraTable(s *command.Session, inputs []wire.IngestInput) (others []wire.IngestInput) {
+	t := command.NewTable(s.Out, "SOURCE", "CAMERA", "NODE", "STATE", "SIZE", "FRAMES/S", "DROPPED", "RESTARTS", "DECODE ERRORS", "TROUBLE")
+	for _, in := range inputs {
+		if c := in.Camera; c != nil {
+			trouble := cmp.Or(in.Trouble, command.IfSet(c.RecordTrouble, "its record URL gives no video: "+c.RecordTrouble))
+			t.Row(in.Source, c.URL, c.Node, c.State, c.Size, fmt.Sprintf("%.1f", c.FPS), c.Dropped, c.Restarts, c.DecodeErrors, trouble)
+		} else {
+			others = append(others, in)
+		}
+	}
+	if len(others) < len(inputs) {
+		t.Flush()
+	}
+	return others
 }
