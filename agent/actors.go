@@ -27,7 +27,7 @@ func startActors(_ context.Context, a *agent) error {
 		Logger:      a.log, Registerer: a.metrics, Crashes: a.crashes, Timing: config.ExtraOf(&a.cfg).Timing,
 		Buckets: a.buckets, Outages: &a.outages, Copies: a.copyParts(),
 	}
-	a.addCamerasToActors(&cfg)
+	addCamerasToActors(a, &cfg)
 
 	var err error
 	if a.actors, err = actors.New(cfg); err != nil {

@@ -30,8 +30,8 @@ func serve(_ context.Context, a *agent) error {
 	if a.cfg.Personal {
 		cfg.Connected = a.idleness.Connected
 	}
-	a.addCamerasToAPI(&cfg)
-	a.addJobsToAPI(&cfg)
+	addCamerasToAPI(a, &cfg)
+	addJobsToAPI(a, &cfg)
 
 	server, err := httpapi.New(cfg)
 	if err != nil {

@@ -31,7 +31,7 @@ func openBuckets(_ context.Context, a *agent) error {
 	}
 
 	originsConfig := config.OriginsOf(&a.cfg)
-	a.addJobsToOrigins(&originsConfig)
+	addJobsToOrigins(a, &originsConfig)
 	origins, err := links.NewOrigins(originsConfig)
 	if err != nil {
 		return err

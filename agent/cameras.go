@@ -27,7 +27,7 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// This file connects internal/cameras to the store's parts. The table of routes in httpapi adds the cameras' API.
+// This file connects internal/cameras to the store's parts. httpapi/cameras.go has its routes.
 
 // cameraParts are the agent's parts for cameras, consumer groups and recordings.
 type cameraParts struct {
@@ -38,7 +38,7 @@ type cameraParts struct {
 }
 
 // addCamerasToIntake makes cameras a kind of input, and announces ingested frames to their groups.
-func (a *agent) addCamerasToIntake(cfg *intake.Config) error {
+func addCamerasToIntake(a *agent, cfg *intake.Config) error {
 	cameras, err := capture.New(capture.Config{
 		Node: a.node, View: a.store.View, Logger: a.log, Registerer: a.metrics,
 		FFmpeg: a.cfg.FFmpeg, HWAccel: a.cfg.FFmpegHWAccel, DirectRead: a.cfg.FFmpegDirectRead,
@@ -55,17 +55,17 @@ func (a *agent) addCamerasToIntake(cfg *intake.Config) error {
 	return nil
 }
 
-func (a *agent) addCamerasToActors(cfg *actors.Config) {
+func addCamerasToActors(a *agent, cfg *actors.Config) {
 	cfg.Record = a.record
 	cfg.Services = append(cfg.Services, groupKeeper(a))
 }
 
-func (a *agent) addCamerasToAPI(cfg *httpapi.Config) {
+func addCamerasToAPI(a *agent, cfg *httpapi.Config) {
 	cfg.Consumers, cfg.Groups = a.consumers, a.consumers
 	cfg.Unstored, cfg.DiscardUnstored = a.recorder.Unstored, a.recorder.Discard
 }
 
-func (a *agent) registerCameraHealth() {
+func registerCameraHealth(a *agent) {
 	a.pixels.Node, a.pixels.LocalLimit = a.node, a.ingest.localLimit
 	node := &camerahealth.Node{
 		Name: a.node, View: a.store.View, Members: a.members, Inputs: a.ingest.intake.Inputs, Pixels: &a.pixels,

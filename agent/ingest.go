@@ -44,7 +44,7 @@ func openIngest(_ context.Context, a *agent) error {
 		Node: a.node, Password: a.password, View: a.store.View, Sentinels: a.sentinels, Objects: a.objects.Store, Memory: a.frames, Logger: a.log,
 		Swapper: a.objects.Swapper,
 	}
-	if err := a.addCamerasToIntake(&cfg); err != nil {
+	if err := addCamerasToIntake(a, &cfg); err != nil {
 		return err
 	}
 	a.ingest.intake = intake.New(cfg)

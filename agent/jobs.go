@@ -10,7 +10,7 @@ import (
 	"github.com/framedb/framedb/internal/persistent/links"
 )
 
-// This file connects internal/jobs to the store's parts. The table of routes in httpapi adds the jobs' API.
+// This file connects internal/jobs to the store's parts. httpapi/jobs.go has its routes.
 
 // jobParts are the agent's parts for jobs.
 type jobParts struct {
@@ -18,7 +18,7 @@ type jobParts struct {
 }
 
 // addJobsToOrigins lets a personal agent read S3 with the keys that a job's program lends it.
-func (a *agent) addJobsToOrigins(cfg *links.OriginsConfig) {
+func addJobsToOrigins(a *agent, cfg *links.OriginsConfig) {
 	if a.cfg.Personal {
 		a.loans = &keyloan.Loans{}
 		cfg.Lent = a.loans.Of
@@ -28,7 +28,7 @@ func (a *agent) addJobsToOrigins(cfg *links.OriginsConfig) {
 // addJobsToExpiry lets a job's results expire with their inputs.
 func addJobsToExpiry(cfg *expiry.Config) { cfg.FindDeriver = jobs.FindDerivations }
 
-func (a *agent) addJobsToAPI(cfg *httpapi.Config) {
+func addJobsToAPI(a *agent, cfg *httpapi.Config) {
 	cfg.Loans = a.loans
 	cfg.JobWarning = config.TemporaryWarning(&a.cfg)
 	if a.cfg.Personal {

@@ -113,7 +113,7 @@ func registerHealth(_ context.Context, a *agent) error {
 	a.health.Register(node.ConnectionFindings, node.DamageFindings, a.bucketMonitor.Findings, a.buckets.Links().Findings)
 	a.health.Register(node.DataFindings, a.clockCheck().Findings, a.mover.Findings, node.TornBackupFindings)
 	a.health.Register(a.versions.Findings, a.traitFindings, a.unsaved.Findings, a.disks.Findings, node.WorkFindings)
-	a.registerCameraHealth()
+	registerCameraHealth(a)
 	a.health.Register(node.CertificateFindings, node.IngestFindings, a.ingest.queues.Findings)
 	return a.metrics.Register(node)
 }

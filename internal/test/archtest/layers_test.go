@@ -29,8 +29,10 @@ var levels = [][]string{
 // wings stand on the store, which builds without them.
 var wings = []string{"internal/cameras", "internal/jobs"}
 
-// wingRoutes are the files that build the wings' handlers and list their routes.
-var wingRoutes = []string{"httpapi/cameras.go", "httpapi/jobs.go"}
+// wingWiring lists the files that connect the wings to the store.
+var wingWiring = []string{
+	"agent/cameras.go", "agent/jobs.go", "agent/cli/root.go", "httpapi/cameras.go", "httpapi/jobs.go",
+}
 
 // shared lists what any level may import: types, tables and frameworks that decide nothing.
 var shared = []string{"actors/task", "agent/cli/command", "client", "raftstore/raftterm", "raftstore/state"}
@@ -88,13 +90,13 @@ func partOf(folder string) (part string, level int) {
 
 func TestStoreImportsNoWing(t *testing.T) {
 	for _, d := range dependencies(t) {
-		mayNameWings := isBelowAny(d.from, wings) || isBelowAny(d.from, []string{"agent", "internal/test"})
-		if d.isOfTest() || mayNameWings || slices.Contains(wingRoutes, d.file) {
+		mayNameWings := isBelowAny(d.from, wings) || isBelow(d.from, "internal/test")
+		if d.isOfTest() || mayNameWings || slices.Contains(wingWiring, d.file) {
 			continue
 		}
 
 		if isBelowAny(d.to, wings) {
-			t.Errorf("%s imports %s, but only agent and %v name a wing: pass it in a Config", d.file, d.to, wingRoutes)
+			t.Errorf("%s imports %s, but only %v name a wing: pass it in a Config", d.file, d.to, wingWiring)
 		}
 	}
 }
