@@ -23,7 +23,7 @@ const (
 	// stuckAfter is how long a member may take to stop, or to find the others.
 	stuckAfter = time.Minute
 
-	// The pause between two starts of a member doubles from firstRest to longestRest, until it is complete.
+	// The pause between two starts of a member doubles from firstRest to longestRest, until it is synced.
 	firstRest   = 2 * time.Second
 	longestRest = time.Minute
 )

@@ -21,10 +21,10 @@ func (r *Record) WantedCheck(node wire.NodeName) (number uint64) {
 	return number
 }
 
-// isSound reports whether a member is complete, and no damage of its database is known.
+// isSound reports whether a member is synced, and no damage of its database is known.
 func (d *decider) isSound(m *Member) bool {
 	report, _ := d.report(m)
-	return d.isComplete(m) && report.Damage == ""
+	return d.isSynced(m) && report.Damage == ""
 }
 
 // soundOthers counts the sound members beside one, and those of them that have passed the check which it awaits.
@@ -85,11 +85,11 @@ func (d *decider) renewOne() {
 	}
 }
 
-// serveDamagedAlone lets the only complete member take queries if it is damaged, and the others could join only by
+// serveDamagedAlone lets the only synced member take queries if it is damaged, and the others could join only by
 // a full copy. It gives none, so a wait for a second member would never end.
 func (d *decider) serveDamagedAlone() {
 	active := d.Member(d.Active)
-	if active == nil || !d.isComplete(active) || d.isSound(active) || d.completeOthers(d.Active) > 0 {
+	if active == nil || !d.isSynced(active) || d.isSound(active) || d.syncedOthers(d.Active) > 0 {
 		return
 	}
 
@@ -119,7 +119,7 @@ func (d *decider) isAnotherUnderway(m *Member) bool {
 		report, _ := d.report(other)
 
 		isAtRest := other.Away && (report.State == Stopped || report.State == Failed || d.Stuck[other.Node])
-		if other.Node != m.Node && d.Alive[other.Node] && !d.isComplete(other) && !isAtRest {
+		if other.Node != m.Node && d.Alive[other.Node] && !d.isSynced(other) && !isAtRest {
 			return true
 		}
 	}

@@ -96,24 +96,24 @@ func (d *decider) isPrimary(m *Member) bool {
 	return report.State == Running && report.Primary && report.Position.Era == d.Era
 }
 
-// isComplete reports whether a member runs, and has all writes.
-func (d *decider) isComplete(m *Member) bool {
+// isSynced reports whether a member runs, and has all writes.
+func (d *decider) isSynced(m *Member) bool {
 	report, _ := d.report(m)
 	return d.isPrimary(m) && report.Synced && !m.Away && d.Trusts(m, report)
 }
 
-// completeOthers counts the complete members, apart from the one on a node.
-func (d *decider) completeOthers(node wire.NodeName) (n int) {
+// syncedOthers counts the synced members, apart from the one on a node.
+func (d *decider) syncedOthers(node wire.NodeName) (n int) {
 	for i := range d.Members {
-		if m := &d.Members[i]; m.Node != node && d.isComplete(m) {
+		if m := &d.Members[i]; m.Node != node && d.isSynced(m) {
 			n++
 		}
 	}
 	return n
 }
 
-// isWhole reports whether a member is sound, and has all files of its bucket too.
-func (d *decider) isWhole(m *Member) bool {
+// isComplete reports whether a member is sound, and has all files of its bucket too.
+func (d *decider) isComplete(m *Member) bool {
 	return d.isSound(m) && d.lacksNothing(m)
 }
 
@@ -132,7 +132,7 @@ func (d *decider) othersFor(m *Member, target wire.NodeName) (n int) {
 		case other.Node == m.Node, target != m.Node && !d.lacksNothing(other):
 		case d.isSound(other):
 			n++
-		case d.isComplete(other):
+		case d.isSynced(other):
 			damaged++
 		}
 	}
@@ -181,11 +181,11 @@ func (d *decider) notePrimary(view Report) {
 	for i := range d.Members {
 		m := &d.Members[i]
 		m.Away = !slices.Contains(view.View, m.Node)
-		if d.isComplete(m) && (m.Order.Action == Bootstrap || m.Order.Action == Join) {
+		if d.isSynced(m) && (m.Order.Action == Bootstrap || m.Order.Action == Join) {
 			m.Order.Action, m.WasComplete = Keep, true
 		}
 	}
-	if d.completeOthers("") >= 2 {
+	if d.syncedOthers("") >= 2 {
 		d.Solo = false
 	}
 
@@ -213,7 +213,7 @@ func (d *decider) chooseActive(view Report) {
 
 	var next *Member
 	for i := range d.Members {
-		if m := &d.Members[i]; m.Node != d.Active && d.isComplete(m) && d.unfitness(m) < worst {
+		if m := &d.Members[i]; m.Node != d.Active && d.isSynced(m) && d.unfitness(m) < worst {
 			next, worst = m, d.unfitness(m)
 		}
 	}
@@ -295,7 +295,7 @@ func (d *decider) restartStuck() {
 
 // restartOneOutdated stops a member for new parameters. If it then cannot start, the other two keep theirs.
 func (d *decider) restartOneOutdated() {
-	if d.completeOthers("") < Count {
+	if d.syncedOthers("") < Count {
 		return
 	}
 
@@ -310,7 +310,7 @@ func (d *decider) restartOneOutdated() {
 
 // joinOne starts a stopped member, unless another is still joining.
 func (d *decider) joinOne() {
-	if d.completeOthers("") == 0 {
+	if d.syncedOthers("") == 0 {
 		return
 	}
 

@@ -145,7 +145,7 @@ func (w *world) hasLostAllIntactCopies() bool {
 	return slices.ContainsFunc(w.record.Members, isMarked) && !slices.ContainsFunc(w.record.Members, isIntact)
 }
 
-func (w *world) isWhole() bool {
+func (w *world) isComplete() bool {
 	for _, m := range w.record.Members {
 		if s := w.node(m.Node).server; s == nil || s.group == nil || m.Order.Action != Keep || m.MoveTo != "" {
 			return false
@@ -156,13 +156,13 @@ func (w *world) isWhole() bool {
 	return w.address == active.name && active.server != nil && active.server.open && len(w.record.Writers) == 1
 }
 
-// settle mends all but the disks, and works until the instance is whole.
+// settle mends all but the disks, and works until the instance is complete.
 func (w *world) settle() bool {
 	for _, n := range w.nodes {
 		w.mend(n)
 	}
 
-	return w.workUntil(w.isWhole)
+	return w.workUntil(w.isComplete)
 }
 
 func (w *world) workUntil(isDone func() bool) bool {

@@ -111,7 +111,7 @@ func MemberOn(row *wire.PersistentInstance, node wire.NodeName) (member wire.Sto
 	return member, false
 }
 
-// Synced counts the members whose databases are complete.
+// Synced counts the members whose databases have all writes.
 func Synced(row *wire.PersistentInstance) (n int) {
 	for _, m := range row.Members {
 		if m.Synced {

@@ -42,7 +42,7 @@ type Record struct {
 	Writers []wire.NodeName `json:"writers,omitempty"`
 
 	// Solo lets a single member take queries. It is set by a forced move, with an Origin, and for a damaged member that
-	// no other can join. It lasts until a second one is complete.
+	// no other can join. It lasts until a second one is synced.
 	Solo bool `json:"solo,omitempty"`
 	// ForcedEra and ForcedAt describe the latest forced move. No database of that era or an earlier one is deleted.
 	ForcedEra uint64    `json:"forced_era,omitempty"`
@@ -60,7 +60,7 @@ type Member struct {
 	Order Order         `json:"order"`
 	// Ticket is random. A database is trusted only if it has the same ticket.
 	Ticket string `json:"ticket,omitempty"`
-	// WasComplete says that the member has had all data since it got its ticket.
+	// WasComplete says that the member has been synced since it got its ticket. The name is that of the stored field.
 	WasComplete bool `json:"was_complete,omitempty"`
 	// Checked is what the database had when the current era began.
 	Checked Position `json:"checked,omitzero"`
@@ -104,7 +104,7 @@ const (
 	Bootstrap Action = "bootstrap"
 	// Join starts a further member. It gets a full copy unless it is trusted.
 	Join Action = "join"
-	// Keep replaces Bootstrap or Join, under the same number, once the member has been complete.
+	// Keep replaces Bootstrap or Join, under the same number, once the member has been synced.
 	Keep Action = "keep"
 )
 
@@ -282,7 +282,7 @@ func (r *Record) isActive(node wire.NodeName, own Report) bool {
 	return node == r.Active && own.Primary && own.Position.Era == r.Era
 }
 
-// MayDelete reports whether a database of an era may be deleted once all members are complete.
+// MayDelete reports whether a database of an era may be deleted once all members are synced.
 // One from before a forced move may have writes that the instance has lost.
 func (r *Record) MayDelete(era uint64) bool { return r.ForcedEra == 0 || era > r.ForcedEra }
 

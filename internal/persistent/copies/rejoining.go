@@ -11,14 +11,14 @@ import (
 // rejoinTimeout is how long a new agent waits for its members.
 const rejoinTimeout = 5 * time.Minute
 
-// Rejoining tells when the members of a new agent are complete again. Raft alone cannot, because it may
+// Rejoining tells when the members of a new agent are synced again. Raft alone cannot, because it may
 // still have what the previous agent reported. The zero value is ready for use.
 type Rejoining struct {
 	joined sync.Map // the IDs of the instances
 	isOver atomic.Bool
 }
 
-// Joined notes that this node's member of an instance is complete.
+// Joined notes that this node's member of an instance is synced.
 func (r *Rejoining) Joined(id wire.FrameDBID) { r.joined.Store(id, true) }
 
 // Check returns an error while a member on the node has yet to join others that run. After its first

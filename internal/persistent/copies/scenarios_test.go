@@ -39,7 +39,7 @@ func runFlippedBits(seed uint64, flaw flaw) error {
 	}
 
 	hasBadPage := func(m Member) bool { return w.node(m.Node).disk.hasBadPage }
-	if !w.workUntil(func() bool { return w.isWhole() && !slices.ContainsFunc(w.record.Members, hasBadPage) }) {
+	if !w.workUntil(func() bool { return w.isComplete() && !slices.ContainsFunc(w.record.Members, hasBadPage) }) {
 		w.fail("a bad page stays")
 	}
 	return w.result(seed)

@@ -44,7 +44,7 @@ func Members(id wire.FrameDBID, record Record, facts Facts) (members []wire.Stor
 		m := &d.Members[i]
 		member := wire.StorageMember{
 			Node: m.Node, Address: d.Reports[m.Node].Address, Active: m.Node == d.Active, MoveTo: m.MoveTo,
-			Complete: d.isWhole(m), Synced: d.isComplete(m),
+			Complete: d.isComplete(m), Synced: d.isSynced(m),
 		}
 		if !member.Complete {
 			member.Reason, member.Command = d.describeMember(id, m)
@@ -69,7 +69,7 @@ func (d *decider) describeMember(id wire.FrameDBID, m *Member) (reason, command 
 	report, answers := d.report(m)
 
 	switch {
-	case !d.Alive[m.Node] && m.Node == d.Active && !m.Away && d.completeOthers(m.Node) > 0:
+	case !d.Alive[m.Node] && m.Node == d.Active && !m.Away && d.syncedOthers(m.Node) > 0:
 		return "its agent does not answer, but its server runs and stays active; to replace it, stop its mariadbd", ""
 	case !d.Alive[m.Node] && len(d.freeFor(m)) > 0:
 		return "its agent does not answer", move
@@ -79,7 +79,7 @@ func (d *decider) describeMember(id wire.FrameDBID, m *Member) (reason, command 
 		return "it is starting or stopping", ""
 	case report.State == Failed && m.Node == d.Origin && d.UUID == "":
 		return report.Problem, ""
-	case report.Damage != "" && (report.State != Failed || d.completeOthers(m.Node) > 0):
+	case report.Damage != "" && (report.State != Failed || d.syncedOthers(m.Node) > 0):
 		return d.describeDamage(id, m)
 	case report.State == Failed:
 		return report.Problem, move + " --to " + string(m.Node)
@@ -87,7 +87,7 @@ func (d *decider) describeMember(id wire.FrameDBID, m *Member) (reason, command 
 		return "it is recovering its database", ""
 	case report.State == Stopped && d.lacksRoom(m):
 		return "its disk lacks the room for a full copy: free space there, or give the tag another node", ""
-	case report.State == Stopped && d.completeOthers(m.Node) > 0 && d.lacksDonor(m):
+	case report.State == Stopped && d.syncedOthers(m.Node) > 0 && d.lacksDonor(m):
 		return "it needs a full copy, and " + cmp.Or(d.neededUpgrade(m), "waits for members whose pages are intact"), ""
 	case report.State == Stopped:
 		return cmp.Or(report.Problem, "it waits for its start"), ""
@@ -96,9 +96,9 @@ func (d *decider) describeMember(id wire.FrameDBID, m *Member) (reason, command 
 	case report.Uncopied != "":
 		return fmt.Sprintf("Galera does not copy its table %s, whose engine is not InnoDB: create another instance, and copy with framedb object cp",
 			report.Uncopied), ""
-	case d.isComplete(m) && report.Files.IsLost:
+	case d.isSynced(m) && report.Files.IsLost:
 		return report.Files.Lacks, move + " --to " + string(m.Node)
-	case d.isComplete(m):
+	case d.isSynced(m):
 		return report.Files.Lacks, ""
 	}
 	return "it is catching up", ""
@@ -134,7 +134,7 @@ func (d *decider) describeWait(id wire.FrameDBID, wait Wait) string {
 	return fmt.Sprintf("it waits for the member on %s: %s", wait.Node, lacks)
 }
 
-// onlyConnected returns the member that Galera's primary component consists of, or nil if it has more that were complete.
+// onlyConnected returns the member that Galera's primary component consists of, or nil if it has more that were synced.
 func (d *decider) onlyConnected() (only *Member) {
 	for i := range d.Members {
 		if m := &d.Members[i]; !m.Away && m.Order.Action == Keep {
