@@ -6,7 +6,6 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 )
 
@@ -25,12 +24,10 @@ type boundaryLog struct {
 	last     lastEntries
 }
 
-// attach connects the log to the Raft that has started on it. With a version of Raft that has
-// other fields, the log stays detached and corrects nothing.
-func (b *boundaryLog) attach(r *raft.Raft, log hclog.Logger) {
-	last, ok := findLastEntries(r, log)
-	b.raft, b.last = r, last
-	b.attached.Store(ok)
+// attach connects the log to the Raft that has started on it.
+func (b *boundaryLog) attach(r *raft.Raft) {
+	b.raft, b.last = r, lastEntriesOf(r)
+	b.attached.Store(true)
 }
 
 // GetLog returns the stored entry. A follower gets a placeholder for the snapshot's last entry.

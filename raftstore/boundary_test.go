@@ -2,10 +2,8 @@ package raftstore
 
 import (
 	"errors"
-	"log/slog"
 	"maps"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -98,7 +96,7 @@ func TestBoundaryLogHasPlaceholdersOnlyAtAFollowersSnapshot(t *testing.T) {
 	} {
 		snapshotNow(t, s)
 		log := &boundaryLog{logStore: s.logs}
-		log.attach(s.raft, s.log)
+		log.attach(s.raft)
 
 		got := map[uint64]uint64{}
 		for index := range last + 3 {
@@ -121,7 +119,7 @@ func TestBoundaryLogResetsLastEntryOnlyWhenEmpty(t *testing.T) {
 
 	idle := new(raft.Raft)
 	log := &boundaryLog{logStore: s.logs}
-	log.attach(idle, s.log)
+	log.attach(idle)
 	*log.last.logIndex, *log.last.logTerm = last, 2
 	*log.last.snapshotIndex, *log.last.snapshotTerm = 1, 3
 
@@ -145,22 +143,9 @@ func TestBoundaryLogDoesNotResetToAnOutdatedSnapshot(t *testing.T) {
 	waitFor(t, "Raft counts the entry as applied", func() bool { return s.raft.AppliedIndex() == applied })
 
 	log := &boundaryLog{logStore: s.logs}
-	log.attach(s.raft, s.log)
+	log.attach(s.raft)
 	if err := log.DeleteRange(1, applied); err != nil || s.raft.LastIndex() != applied {
 		t.Errorf("got the last index %d and %v, want %d", s.raft.LastIndex(), err, applied)
-	}
-}
-
-func TestLastEntriesWarnOfAnUnknownRaft(t *testing.T) {
-	t.Parallel()
-	var written strings.Builder
-	log := &raftLogger{log: slog.New(slog.NewTextHandler(&written, nil))}
-
-	if _, ok := findLastEntries(new(raft.Raft), log); !ok || written.Len() > 0 {
-		t.Errorf("got %v and %q for this Raft, want its fields and no message", ok, &written)
-	}
-	if _, ok := findLastEntries(new(struct{}), log); ok || !strings.Contains(written.String(), "raft/issues/697") {
-		t.Errorf("got %v and %q for another Raft, want a warning that names the issue", ok, &written)
 	}
 }
 

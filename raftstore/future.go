@@ -10,12 +10,10 @@ import (
 //
 // A Raft that shuts down never answers the futures in its queues, and their Error blocks for
 // ever unless they have a ShutdownCh. Raft sets that field only in its own futures, and their
-// types are unexported.
+// types are unexported. A future that is no pointer has failed before it was queued.
 func (s *Store) await(f raft.Future) error {
 	if future := reflect.ValueOf(f); future.Kind() == reflect.Pointer {
-		if field := future.Elem().FieldByName("ShutdownCh"); field.CanSet() {
-			field.Set(reflect.ValueOf(s.stopped))
-		}
+		future.Elem().FieldByName("ShutdownCh").Set(reflect.ValueOf(s.stopped))
 	}
 	return f.Error()
 }

@@ -23,7 +23,7 @@ type pastEntries interface {
 
 // inbox stands between the transport and Raft's main goroutine, and keeps a late snapshot from taking
 // this node back. Raft would install any snapshot of the current term and then delete its log,
-// with entries that it has acknowledged (see raftIssue).
+// with entries that it has acknowledged (see https://github.com/hashicorp/raft/issues/697).
 type inbox struct {
 	fullTransport
 	past pastEntries

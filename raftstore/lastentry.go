@@ -4,42 +4,29 @@ import (
 	"reflect"
 	"sync"
 
-	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 )
 
-// raftIssue describes the faults that lastEntries and inbox work around.
-const raftIssue = "https://github.com/hashicorp/raft/issues/697"
-
 // lastEntries points to Raft's cache of where its log and its snapshot end. Raft has no method
-// that corrects this cache.
+// that corrects this cache; see https://github.com/hashicorp/raft/issues/697.
 type lastEntries struct {
 	mu                          *sync.Mutex // guards the values below
 	logIndex, logTerm           *uint64
 	snapshotIndex, snapshotTerm *uint64
 }
 
-// findLastEntries finds the cache in r, a *raft.Raft. If this version of Raft has other fields, it logs
-// a warning and returns false.
-func findLastEntries(r any, log hclog.Logger) (last lastEntries, ok bool) {
-	ok = findField(r, "lastLock", &last.mu) &&
-		findField(r, "lastLogIndex", &last.logIndex) &&
-		findField(r, "lastLogTerm", &last.logTerm) &&
-		findField(r, "lastSnapshotIndex", &last.snapshotIndex) &&
-		findField(r, "lastSnapshotTerm", &last.snapshotTerm)
-	if !ok {
-		log.Warn("this build has an unknown version of hashicorp/raft, so a follower may never catch up after a snapshot; "+
-			"build FrameDB with the version in its go.mod", "issue", raftIssue)
+// lastEntriesOf returns the cache of r.
+func lastEntriesOf(r *raft.Raft) lastEntries {
+	return lastEntries{
+		mu:            fieldOf[sync.Mutex](r, "lastLock"),
+		logIndex:      fieldOf[uint64](r, "lastLogIndex"),
+		logTerm:       fieldOf[uint64](r, "lastLogTerm"),
+		snapshotIndex: fieldOf[uint64](r, "lastSnapshotIndex"),
+		snapshotTerm:  fieldOf[uint64](r, "lastSnapshotTerm"),
 	}
-
-	return last, ok
 }
 
-// findField points target to an unexported field of r, if that exists and has type T.
-func findField[T any](r any, name string, target **T) bool {
-	field := reflect.ValueOf(r).Elem().FieldByName(name)
-	if !field.IsValid() || field.Type() != reflect.TypeFor[T]() {
-		return false
-	}
-	*target = (*T)(field.Addr().UnsafePointer())
-	return true
+// fieldOf points to an unexported field of r. checkRaftFields must have found that it has type T.
+func fieldOf[T any](r *raft.Raft, name string) *T {
+	return (*T)(reflect.ValueOf(r).Elem().FieldByName(name).Addr().UnsafePointer())
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"reflect"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -59,6 +60,9 @@ const (
 func Open(cfg Config) (_ *Store, err error) {
 	cfg.fill()
 	if err := cfg.validate(); err != nil {
+		return nil, err
+	}
+	if err := checkRaftFields(reflect.TypeFor[raft.Raft]()); err != nil {
 		return nil, err
 	}
 	s := &Store{
@@ -186,7 +190,7 @@ func (s *Store) start(conf *raft.Config, snaps *snapshots) (record, error) {
 	if s.raft, err = newRaft(conf, s.cfg.hooks.fsm(fsm{s.state}), s.logs, snaps, transport); err != nil {
 		return record{}, err
 	}
-	s.catchUpQueues = watchCatchUpQueues(s.raft, s.log)
+	s.catchUpQueues = watchCatchUpQueues(s.raft)
 	return deploymentID, nil
 }
 
@@ -248,7 +252,7 @@ func newRaft(conf *raft.Config, f raft.FSM, logs *logStore, snaps *snapshots, tr
 		return nil, damaged(logs.dir, fmt.Errorf("read the log and the snapshots: %w", err))
 	}
 
-	entries.attach(r, conf.Logger)
+	entries.attach(r)
 	rpcs.start(localHistory{r, logs, snaps})
 	return r, nil
 }

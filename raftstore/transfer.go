@@ -8,14 +8,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"github.com/framedb/framedb/client/wire"
 )
-
-// transferIssue describes the fault that catchUpQueues works around.
-const transferIssue = "https://github.com/hashicorp/raft/issues/696"
 
 // takeOverTimeout is how long a leader waits for the answer of a transfer's target. A lower value accepts
 // entries again sooner. But a late request still starts an election, which the target then loses, and
@@ -64,16 +60,15 @@ func (s *Store) successor() wire.NodeName {
 // Each has room for one request, and a transfer that times out leaves its request there. The next
 // transfer then blocks, even after its timeout and the end of the term. While it blocks, this node refuses
 // all entries whenever it leads. So handOver makes room after each transfer.
+// See https://github.com/hashicorp/raft/issues/696.
 type catchUpQueues struct {
-	log hclog.Logger
-
 	mu     sync.Mutex
 	queues map[raft.ServerID]reflect.Value // guarded by mu
 }
 
 // watchCatchUpQueues collects the queues whenever r begins to replicate to a follower.
-func watchCatchUpQueues(r *raft.Raft, log hclog.Logger) *catchUpQueues {
-	c := &catchUpQueues{log: log, queues: map[raft.ServerID]reflect.Value{}}
+func watchCatchUpQueues(r *raft.Raft) *catchUpQueues {
+	c := &catchUpQueues{queues: map[raft.ServerID]reflect.Value{}}
 
 	// Raft calls this filter in its main loop, which alone may read the leader's state.
 	r.RegisterObserver(raft.NewObserver(nil, false, func(o *raft.Observation) bool {
@@ -85,7 +80,7 @@ func watchCatchUpQueues(r *raft.Raft, log hclog.Logger) *catchUpQueues {
 	return c
 }
 
-func (c *catchUpQueues) update(r any, follower raft.PeerObservation) {
+func (c *catchUpQueues) update(r *raft.Raft, follower raft.PeerObservation) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
@@ -94,13 +89,7 @@ func (c *catchUpQueues) update(r any, follower raft.PeerObservation) {
 		return
 	}
 
-	queue, ok := findCatchUpQueue(r, follower.Peer.ID)
-	if !ok {
-		c.log.Warn("this build has an unknown version of hashicorp/raft, so a failed transfer of leadership may block all changes; "+
-			"build FrameDB with the version in its go.mod", "issue", transferIssue)
-		return
-	}
-	c.queues[follower.Peer.ID] = queue
+	c.queues[follower.Peer.ID] = catchUpQueueOf(r, follower.Peer.ID)
 }
 
 func (c *catchUpQueues) all() []reflect.Value {
@@ -110,29 +99,13 @@ func (c *catchUpQueues) all() []reflect.Value {
 	return slices.Collect(maps.Values(c.queues))
 }
 
-// findCatchUpQueue finds a follower's queue in r, a *raft.Raft. It returns false if this version of
-// Raft has other fields.
-func findCatchUpQueue(r any, follower raft.ServerID) (reflect.Value, bool) {
-	followers := fieldOf(fieldOf(reflect.ValueOf(r), "leaderState"), "replState")
-	if followers.Kind() != reflect.Map || followers.Type().Key() != reflect.TypeOf(follower) {
-		return reflect.Value{}, false
-	}
-
-	queue := fieldOf(followers.MapIndex(reflect.ValueOf(follower)), "triggerDeferErrorCh")
-	if queue.Kind() != reflect.Chan || !queue.CanAddr() {
-		return reflect.Value{}, false
-	}
+// catchUpQueueOf returns the queue of a follower to which r replicates.
+func catchUpQueueOf(r *raft.Raft, follower raft.ServerID) reflect.Value {
+	followers := reflect.ValueOf(r).Elem().FieldByName("leaderState").FieldByName("replState")
+	queue := followers.MapIndex(reflect.ValueOf(follower)).Elem().FieldByName("triggerDeferErrorCh")
 
 	// Package reflect refuses to receive from an unexported field. NewAt lifts that restriction.
-	return reflect.NewAt(queue.Type(), queue.Addr().UnsafePointer()).Elem(), true
-}
-
-// fieldOf returns a field of a struct or of a pointer to one, or else the zero Value.
-func fieldOf(v reflect.Value, name string) reflect.Value {
-	if v = reflect.Indirect(v); v.Kind() != reflect.Struct {
-		return reflect.Value{}
-	}
-	return v.FieldByName(name)
+	return reflect.NewAt(queue.Type(), queue.Addr().UnsafePointer()).Elem()
 }
 
 // transferTransport limits the wait for the target of a transfer. If the target hangs, the leader

@@ -2,8 +2,6 @@ package raftstore
 
 import (
 	"errors"
-	"log/slog"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -207,26 +205,4 @@ func TestCatchUpQueuesFollowTheConfiguration(t *testing.T) {
 	}
 	wantQueues(s.raft.AddNonvoter("n2", peer.Address("n2", s.Addr()), 0, 0), 1)
 	wantQueues(s.raft.RemoveServer("n2", 0, 0), 0)
-}
-
-func TestCatchUpQueuesWarnOfAnotherRaft(t *testing.T) {
-	t.Parallel()
-	type follower struct{ triggerDeferErrorCh int }
-	type byID struct{ replState map[raft.ServerID]*follower }
-	type byNumber struct{ replState map[int]*follower }
-
-	for name, other := range map[string]any{
-		"no such field": new(struct{}),
-		"other keys":    &struct{ leaderState byNumber }{byNumber{replState: nil}},
-		"no follower":   new(raft.Raft),
-		"no channel":    &struct{ leaderState byID }{byID{replState: map[raft.ServerID]*follower{"n2": {triggerDeferErrorCh: 1}}}},
-	} {
-		var written strings.Builder
-		queues := &catchUpQueues{log: &raftLogger{log: slog.New(slog.NewTextHandler(&written, nil))}}
-		queues.update(other, raft.PeerObservation{Peer: raft.Server{ID: "n2"}})
-
-		if len(queues.all()) > 0 || !strings.Contains(written.String(), "raft/issues/696") {
-			t.Errorf("%s: got %v and %q, want no queue and a warning that names the issue", name, queues.all(), &written)
-		}
-	}
 }
