@@ -120,25 +120,19 @@ func (b *boot) addressOf(ordinal int) wire.Endpoint {
 func (b *boot) send(o order) { b.out.assignments = append(b.out.assignments, o) }
 
 // followed substitutes for the Sentinels' claims if no running Sentinel knows the master.
-// It returns the master that all active Redis servers name, even a dead one. It returns
-// nothing if a server is unreachable, because that server may know a newer master.
 func (b *boot) followed() []deploy.Claim {
-	var master wire.Endpoint
+	var named, members []wire.Endpoint
 	for _, m := range b.members {
-		switch {
-		case m.sentinel == serverSilent || m.redis == serverSilent:
+		if m.sentinel == serverSilent || m.redis == serverSilent {
 			return nil
-		case m.redis != serverActive:
-		case master.Port != 0 && m.master != master:
-			return nil
-		default:
-			master = m.master
+		}
+
+		members = append(members, b.addressOf(m.ordinal))
+		if m.redis == serverActive {
+			named = append(named, m.master)
 		}
 	}
-	if !slices.ContainsFunc(b.members, func(m memberState) bool { return b.addressOf(m.ordinal) == master }) {
-		return nil
-	}
-	return []deploy.Claim{{Master: master}}
+	return newest.Followed(named, members)
 }
 
 func (b *boot) cluster() newest.Cluster {

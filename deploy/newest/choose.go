@@ -32,6 +32,10 @@ type Choice struct {
 // While a member runs with the data, Sentinel chooses the master. Otherwise the master of the newest
 // epoch wins, unless its backup is empty, older or torn beside a better one.
 func Choose(c Cluster) Choice {
+	if master := c.forgottenMaster(); master != nil {
+		return c.reinstate(master)
+	}
+
 	named := c.named()
 	hasMaster := named != nil && named.State == Master
 

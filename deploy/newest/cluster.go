@@ -44,6 +44,8 @@ type Member struct {
 	Runs bool
 	// Loading says that an Unknown member is loading its data, and will be known afterwards.
 	Loading bool
+	// ReportsMaster says that the member's Redis names itself as the master. Only Cluster.SentinelsStopped needs it.
+	ReportsMaster bool
 }
 
 func (m *Member) isMissing() bool { return m.State == Unknown || m.State == Absent }
@@ -61,6 +63,9 @@ type Cluster struct {
 	Claims []deploy.Claim
 	// SentinelUnknown says that a running Sentinel does not answer.
 	SentinelUnknown bool
+	// SentinelsStopped says that all members were seen, and that no Sentinel runs. If the Sentinels then name
+	// no member, they are given the one that runs as a master.
+	SentinelsStopped bool
 }
 
 // filter returns the members that match.

@@ -169,31 +169,6 @@ func (a *clusterApply) target() *deploy.Claim {
 	return nil
 }
 
-// followed derives a claim from ROLE when no Sentinel runs or has saved state. All running
-// members must name the same master, which may itself be dead.
-func (a *clusterApply) followed(ctx context.Context) []deploy.Claim {
-	var master wire.Endpoint
-	for _, m := range a.c.members {
-		if _, hasState, err := readSentinelState(m.sentinel().conf()); err != nil || hasState || a.running[m.sentinel().conf()] {
-			return nil
-		}
-		s := m.redis(a.Driver)
-		if !a.running[s.conf()] {
-			continue
-		}
-		names, err := a.queryMaster(ctx, s.Endpoint)
-		if err != nil || master.Port != 0 && names != master {
-			return nil
-		}
-		master = names
-	}
-	if !slices.ContainsFunc(a.c.members, func(m *member) bool { return a.peer(m).Endpoint == master }) {
-		return nil
-	}
-	a.log.Warn("no Sentinel knows the master; using the one that the members follow", "cluster", a.c.name, "master", address(master))
-	return []deploy.Claim{{Master: master}}
-}
-
 // firstMasterClaim returns the claim that a member is the first master.
 func firstMasterClaim(c *cluster, ordinal int) *deploy.Claim {
 	m := c.member(ordinal)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/newest"
 )
@@ -58,6 +59,32 @@ func (a *clusterApply) chooseMaster(ctx context.Context) (newest.Choice, error) 
 		err = a.announce(ctx, choice.Claim)
 	}
 	return choice, err
+}
+
+// followed derives a claim from ROLE when no Sentinel runs or has saved state.
+func (a *clusterApply) followed(ctx context.Context) []deploy.Claim {
+	var named, members []wire.Endpoint
+	for _, m := range a.c.members {
+		if _, hasState, err := readSentinelState(m.sentinel().conf()); err != nil || hasState || a.running[m.sentinel().conf()] {
+			return nil
+		}
+
+		members = append(members, a.peer(m).Endpoint)
+		if s := m.redis(a.Driver); a.running[s.conf()] {
+			master, err := a.queryMaster(ctx, s.Endpoint)
+			if err != nil {
+				return nil
+			}
+			named = append(named, master)
+		}
+	}
+
+	claims := newest.Followed(named, members)
+	if len(claims) > 0 {
+		a.log.Warn("no Sentinel knows the master; using the one that the members follow",
+			"cluster", a.c.name, "master", address(claims[0].Master))
+	}
+	return claims
 }
 
 func (a *clusterApply) inspectAll(ctx context.Context) newest.Cluster {

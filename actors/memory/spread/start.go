@@ -52,15 +52,14 @@ func (ms members) start(row *wire.Cluster) startPlan {
 }
 
 func (ms members) choose(row *wire.Cluster) newest.Choice {
-	if master := ms.forgottenMaster(); master != nil {
-		claim := deploy.Claim{Master: master.redis()}
-		for _, c := range ms.claims() {
-			claim.Epoch = max(claim.Epoch, c.Epoch+1)
-		}
-		return newest.Choice{Claim: claim, Announce: true}
+	mayKnowMaster := func(m *member) bool {
+		return m.silent != nil || (m.responds() && !m.Exists) || m.Member.Sentinel.Running
 	}
 
-	c := newest.Cluster{Name: row.Name, Backup: row.Backup, Record: newest.RecordOf(row), Claims: ms.claims()}
+	c := newest.Cluster{
+		Name: row.Name, Backup: row.Backup, Record: newest.RecordOf(row),
+		Claims: ms.claims(), SentinelsStopped: ms.find(mayKnowMaster) == nil,
+	}
 	for i := range ms {
 		if m := &ms[i]; !m.removed {
 			c.Members = append(c.Members, m.forChoice(row.Name))
@@ -69,23 +68,11 @@ func (ms members) choose(row *wire.Cluster) newest.Choice {
 	return newest.Choose(c)
 }
 
-// forgottenMaster returns the one running master after all Sentinels have lost their state, or all
-// nodes their addresses. Otherwise it returns nil.
-func (ms members) forgottenMaster() *member {
-	mayKnow := func(m *member) bool {
-		return m.silent != nil || (m.responds() && !m.Exists) || m.Member.Sentinel.Running
-	}
-	if ms.claimedMaster() != nil || ms.count((*member).reportsMaster) != 1 || ms.find(mayKnow) != nil {
-		return nil
-	}
-	return ms.find((*member).reportsMaster)
-}
-
 func (m *member) forChoice(cluster wire.ClusterName) newest.Member {
 	seen := newest.Member{
 		ID: cluster.Member(m.ordinal), Addr: m.redis(), State: m.state(),
 		Files: appendonly.State{Torn: m.BackupTorn, Intact: m.BackupIntact, Changed: m.BackedUp},
-		Copy:  m.Copy,
+		Copy:  m.Copy, ReportsMaster: m.reportsMaster(),
 	}
 	seen.Runs = m.listens || (m.responds() && m.Member.Redis.Running)
 	seen.Loading = m.loading && seen.State == newest.Unknown
