@@ -1,9 +1,8 @@
 package deploy
 
 import (
-	"strings"
-
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/memory/redisinfo"
 )
 
 // Claim is the master that one running Sentinel reports.
@@ -45,8 +44,8 @@ type Peer struct {
 // keyspace, shows a replica that has no keys, has never completed a copy, and is
 // not receiving one.
 func NeverSynced(info string) bool {
-	has := func(line string) bool { return strings.Contains(info, "\n"+line+"\r\n") }
-	return has("slave_repl_offset:1") && has("master_sync_in_progress:0") && has("loading:0") && !strings.Contains(info, ":keys=")
+	isIdle := redisinfo.Field(info, "master_sync_in_progress") == "0" && redisinfo.Field(info, "loading") == "0"
+	return isIdle && redisinfo.Field(info, "slave_repl_offset") == "1" && !redisinfo.HasKeys(info)
 }
 
 // NewestMaster returns the claim with the highest epoch. ok is false if there are no

@@ -10,7 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/lib/findings"
-	"github.com/framedb/framedb/internal/memory/redismaster"
+	"github.com/framedb/framedb/internal/memory/redisinfo"
 )
 
 // The limits of a queue's dead-letter list, which shares the cluster's memory with the frames.
@@ -75,7 +75,7 @@ func finishBatch(ctx context.Context, rdb *redis.Client, queue string, bad []any
 	}
 
 	maxBytes := int64(maxDeadLetterBytes)
-	if maxMemory, _ := strconv.ParseInt(redismaster.InfoField(info, "maxmemory"), 10, 64); maxMemory > 0 {
+	if maxMemory, _ := strconv.ParseInt(redisinfo.Field(info, "maxmemory"), 10, 64); maxMemory > 0 {
 		maxBytes = min(maxBytes, max(minDeadLetterBytes, maxMemory/deadLetterShare))
 	}
 

@@ -1,17 +1,18 @@
 package memory
 
 import (
-	"bufio"
+	"maps"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/memory/redisinfo"
 )
 
 // parseInfo reads the text of Redis' INFO and the answer to CONFIG GET.
 func parseInfo(text string, settings wire.RedisSettings) Info {
-	fields := infoFields(text)
+	fields := maps.Collect(redisinfo.All(text))
 	number := func(name string) int64 {
 		n, _ := strconv.ParseInt(fields[name], 10, 64)
 		return n
@@ -74,16 +75,6 @@ func countReplicas(fields map[string]string, state string) int {
 		}
 	}
 	return count
-}
-
-func infoFields(text string) map[string]string {
-	fields := map[string]string{}
-	for lines := bufio.NewScanner(strings.NewReader(text)); lines.Scan(); {
-		if name, value, ok := strings.Cut(lines.Text(), ":"); ok {
-			fields[name] = value
-		}
-	}
-	return fields
 }
 
 // keys takes the count out of "keys=12,expires=0,avg_ttl=0".

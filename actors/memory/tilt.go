@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/memory/redisinfo"
 )
 
 // readySentinels returns the Sentinels that would begin a failover at once.
@@ -15,7 +16,7 @@ import (
 // Errors: ErrUnavailable if there is none.
 func (c *Conns) readySentinels(ctx context.Context, sentinels []wire.Endpoint) ([]wire.Endpoint, error) {
 	ready := slices.DeleteFunc(slices.Clone(sentinels), func(e wire.Endpoint) bool {
-		return c.At(e).InfoMap(ctx, "sentinel").Item("Sentinel", "sentinel_tilt") != "0"
+		return redisinfo.Field(c.At(e).Info(ctx, "sentinel").Val(), "sentinel_tilt") != "0"
 	})
 	if len(ready) == 0 {
 		return nil, wire.Errorf(wire.CodeUnavailable, "the Sentinels have stalled, and need 30 s to recover; the failover starts then")

@@ -3,13 +3,13 @@ package kubernetes
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/newest"
+	"github.com/framedb/framedb/internal/memory/redisinfo"
 )
 
 // heldUser is the login with which a member with backup starts. No server has that user, so the
@@ -47,7 +47,7 @@ func (m *memberState) readBackup(ctx context.Context, rdb *redis.Client, info st
 	// Redis takes an empty snapshot for an empty log, and loads the later commands alone. The size of
 	// the base is also zero after a start without files, and for a base that is a log.
 	hasLoaded := m.data || m.stamp != (deploy.Stamp{})
-	if m.redis != serverHeld || !hasLoaded || !strings.Contains(info, "\naof_base_size:0\r") {
+	if m.redis != serverHeld || !hasLoaded || redisinfo.Field(info, "aof_base_size") != "0" {
 		return nil
 	}
 	format, err := rdb.ConfigGet(ctx, "aof-use-rdb-preamble").Result()

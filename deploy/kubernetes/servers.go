@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -19,6 +19,7 @@ import (
 	"github.com/framedb/framedb/deploy/redisacl"
 	"github.com/framedb/framedb/internal/lib/serverid"
 	"github.com/framedb/framedb/internal/memory/redisdial"
+	"github.com/framedb/framedb/internal/memory/redisinfo"
 )
 
 // queryTimeout limits one query to one server. A healthy server needs far less.
@@ -102,12 +103,8 @@ func (r realServers) redis(ctx context.Context, ip, peer string, m *memberState)
 // readInfo records the replication state from a Redis INFO reply in m. For a master,
 // m.master stays zero, because INFO does not include the server's own name.
 func (s *memberState) readInfo(info string) {
-	fields := map[string]string{}
-	for line := range strings.Lines(info) {
-		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
-		fields[name] = value
-	}
-	s.redis, s.data = serverActive, strings.Contains(info, ":keys=")
+	fields := maps.Collect(redisinfo.All(info))
+	s.redis, s.data = serverActive, redisinfo.HasKeys(info)
 	s.appendOnly, s.loading = fields["aof_enabled"] == "1", fields["loading"] == "1"
 	if fields["role"] == "master" {
 		return

@@ -8,6 +8,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/internal/memory/redisinfo"
 )
 
 // A stamp is a function library, because a key could be evicted, would show in DBSIZE, and could
@@ -56,4 +57,4 @@ func HasOnlyBackup(info string) bool {
 }
 
 // IsLoading reports whether INFO shows a Redis that is loading its files, or a copy from its master.
-func IsLoading(info string) bool { return strings.Contains(info, "\nloading:1\r\n") }
+func IsLoading(info string) bool { return redisinfo.Field(info, "loading") == "1" }

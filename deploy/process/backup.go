@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -14,6 +13,7 @@ import (
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/appendonly"
 	"github.com/framedb/framedb/deploy/newest"
+	"github.com/framedb/framedb/internal/memory/redisinfo"
 )
 
 // The files with data in a member's directory.
@@ -75,7 +75,7 @@ func (a *clusterApply) deleteUnusedBackups(ctx context.Context) {
 		}
 
 		seen, info := a.inspect(ctx, m)
-		if seen.State < newest.Replica || newest.IsLoading(info) || !strings.Contains(info, "\naof_enabled:0\r\n") {
+		if seen.State < newest.Replica || newest.IsLoading(info) || redisinfo.Field(info, "aof_enabled") != "0" {
 			continue
 		}
 
@@ -139,7 +139,7 @@ func (a *clusterApply) queryCopy(ctx context.Context, s server) (info string, fo
 	err = a.withConn(ctx, s.Endpoint, func(ctx context.Context, rdb *redis.Client) (err error) {
 		info, err = rdb.Info(ctx, "persistence", "replication", "keyspace").Result()
 		if err == nil && a.spec.Backup {
-			found.HasKeys = strings.Contains(info, ":keys=")
+			found.HasKeys = redisinfo.HasKeys(info)
 			found.Stamp, err = newest.Read(ctx, rdb)
 		}
 		return err
@@ -152,7 +152,7 @@ func (a *clusterApply) stateOf(info string, err error) newest.State {
 	switch {
 	case err != nil:
 		return newest.Unknown
-	case strings.Contains(info, "\nrole:master\r\n"):
+	case redisinfo.Field(info, "role") == "master":
 		return newest.Master
 	case deploy.NeverSynced(info), a.spec.Backup && newest.HasOnlyBackup(info):
 		return newest.Stopped

@@ -9,12 +9,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/newest"
+	"github.com/framedb/framedb/internal/memory/redisinfo"
 )
 
 // partName is the file that holds the deploy.Part of a cluster across nodes.
@@ -174,7 +174,7 @@ func (a *clusterApply) readPartState(ctx context.Context, state *deploy.PartStat
 
 	if master, err := a.queryMaster(ctx, seen.Addr); err == nil {
 		state.Follows, state.Empty = master, seen.State == newest.Stopped
-		state.Synced = strings.Contains(info, "\nmaster_link_status:up\r\n")
+		state.Synced = redisinfo.Field(info, "master_link_status") == "up"
 	}
 }
 

@@ -7,13 +7,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/internal/memory/redisinfo"
 )
 
 const (
@@ -141,8 +141,8 @@ func (d *Driver) queryData(ctx context.Context, e wire.Endpoint) (data dataState
 		if err != nil {
 			return err
 		}
-		data.keys, data.master = strings.Contains(keyspace, "keys="), strings.Contains(replication, "role:master")
-		if _, offset, found := strings.Cut(replication, "master_repl_offset:"); found {
+		data.keys, data.master = redisinfo.HasKeys(keyspace), redisinfo.Field(replication, "role") == "master"
+		if offset := redisinfo.Field(replication, "master_repl_offset"); offset != "" {
 			_, err = fmt.Sscanf(offset, "%d", &data.offset)
 		}
 		return err

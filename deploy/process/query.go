@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"strings"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/internal/memory/redisinfo"
 )
 
 // queryTimeout bounds one request to a local server.
@@ -69,8 +69,7 @@ func (d *Driver) queryPID(ctx context.Context, e wire.Endpoint) (pid int, err er
 		if err != nil {
 			return err
 		}
-		_, rest, _ := strings.Cut(info, "process_id:")
-		_, err = fmt.Sscanf(rest, "%d", &pid)
+		_, err = fmt.Sscanf(redisinfo.Field(info, "process_id"), "%d", &pid)
 		return err
 	})
 	return pid, err

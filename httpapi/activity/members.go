@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/lib/serverid"
 	"github.com/framedb/framedb/internal/memory/redisdial"
+	"github.com/framedb/framedb/internal/memory/redisinfo"
 	"github.com/framedb/framedb/internal/memory/redismaster"
 )
 
@@ -55,7 +56,10 @@ func (m *Members) askAll(ctx context.Context, members []*wire.Instance) []Member
 
 	uses := make([]MemberUse, len(members))
 	for i, info := range infos {
-		uses[i] = MemberUse{ID: members[i].ID, Used: infoNumber(info, "used_memory"), Limit: infoNumber(info, "maxmemory"), Lag: lagOf(info, infos)}
+		uses[i] = MemberUse{
+			ID: members[i].ID, Lag: lagOf(info, infos),
+			Used: redisinfo.Int(info, "used_memory"), Limit: redisinfo.Int(info, "maxmemory"),
+		}
 		if errs[i] != nil {
 			uses[i].Unreachable = errs[i].Error()
 		}
@@ -89,13 +93,14 @@ func (m *Members) ask(ctx context.Context, member *wire.Instance) (string, error
 
 // lagOf compares the INFO of a replica with that of its master. Offsets are comparable only within one replication ID.
 func lagOf(replica string, all []string) *int64 {
-	if infoField(replica, "role") != "slave" {
+	if redisinfo.Field(replica, "role") != "slave" {
 		return nil
 	}
 
 	for _, info := range all {
-		if infoField(info, "role") == "master" && infoField(info, "master_replid") == infoField(replica, "master_replid") {
-			behind := infoNumber(info, "master_repl_offset") - infoNumber(replica, "slave_repl_offset")
+		hasSameHistory := redisinfo.Field(info, "master_replid") == redisinfo.Field(replica, "master_replid")
+		if redisinfo.Field(info, "role") == "master" && hasSameHistory {
+			behind := redisinfo.Int(info, "master_repl_offset") - redisinfo.Int(replica, "slave_repl_offset")
 			return new(max(behind, 0)) // the replica may have answered later
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/framedb/framedb/httpapi/web/traffic"
 	"github.com/framedb/framedb/internal/memory/clusterpool"
 	"github.com/framedb/framedb/internal/memory/groupstore"
+	"github.com/framedb/framedb/internal/memory/redisinfo"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -48,7 +49,7 @@ func (cache *Cache) query(ctx context.Context, v *state.View, name wire.ClusterN
 	if err != nil {
 		return Sample{}, err
 	}
-	next.Used, next.Limit = infoNumber(info, "used_memory"), infoNumber(info, "maxmemory")
+	next.Used, next.Limit = redisinfo.Int(info, "used_memory"), redisinfo.Int(info, "maxmemory")
 	next.Traffic = trafficOf(name, info)
 	var quiet []wire.SourceID
 	for part := range slices.Chunk(v.MappingsTo(name), pipelined) {
@@ -101,29 +102,16 @@ func (cache *Cache) Memory(ctx context.Context, v *state.View, name wire.Cluster
 		return 0, 0, err
 	}
 	info, err := rdb.Info(ctx, "memory").Result()
-	return infoNumber(info, "used_memory"), infoNumber(info, "maxmemory"), err
+	return redisinfo.Int(info, "used_memory"), redisinfo.Int(info, "maxmemory"), err
 }
 
 // trafficOf reads a master's INFO reply. It leaves out replication, which Redis reports since version 7.
 func trafficOf(name wire.ClusterName, info string) traffic.Totals {
 	return traffic.Totals{
-		Cluster: name, Run: infoField(info, "run_id"), At: time.Now(),
-		Received: infoNumber(info, "total_net_input_bytes") - infoNumber(info, "total_net_repl_input_bytes"),
-		Sent:     infoNumber(info, "total_net_output_bytes") - infoNumber(info, "total_net_repl_output_bytes"),
+		Cluster: name, Run: redisinfo.Field(info, "run_id"), At: time.Now(),
+		Received: redisinfo.Int(info, "total_net_input_bytes") - redisinfo.Int(info, "total_net_repl_input_bytes"),
+		Sent:     redisinfo.Int(info, "total_net_output_bytes") - redisinfo.Int(info, "total_net_repl_output_bytes"),
 	}
-}
-
-// infoField returns a field of an INFO reply, or "" if it is missing.
-func infoField(info, name string) string {
-	_, rest, _ := strings.Cut(info, "\n"+name+":")
-	text, _, _ := strings.Cut(rest, "\r")
-	return text
-}
-
-// infoNumber returns a numeric field of an INFO reply, or 0 if it is missing.
-func infoNumber(info, name string) int64 {
-	n, _ := strconv.ParseInt(infoField(info, name), 10, 64)
-	return n
 }
 
 func groupsOf(ctx context.Context, to *frames.Cluster) ([]groupstore.GroupEnd, map[wire.GroupName]groupstore.GroupState, error) {

@@ -14,7 +14,7 @@ import (
 	"github.com/framedb/framedb/internal/memory/clusterpool"
 	"github.com/framedb/framedb/internal/memory/framecache"
 	"github.com/framedb/framedb/internal/memory/groupstore"
-	"github.com/framedb/framedb/internal/memory/redismaster"
+	"github.com/framedb/framedb/internal/memory/redisinfo"
 	"github.com/framedb/framedb/internal/persistent/recorded"
 )
 
@@ -135,12 +135,12 @@ func (d *clusterDestination) IsNearlyEmpty(ctx context.Context, maxMemory int64)
 		return false
 	}
 	info := rdb.Info(ctx, "memory", "latencystats").Val() // empty after an error
-	if redismaster.InfoField(info, "maxmemory") != strconv.FormatInt(maxMemory, 10) {
+	if redisinfo.Field(info, "maxmemory") != strconv.FormatInt(maxMemory, 10) {
 		return false
 	}
 
 	// Redis subtracts an estimate of its overhead, so the unsigned number may wrap around.
-	data, err := strconv.ParseUint(redismaster.InfoField(info, "used_memory_dataset"), 10, 64)
+	data, err := strconv.ParseUint(redisinfo.Field(info, "used_memory_dataset"), 10, 64)
 	histograms := int64(strings.Count(info, "latency_percentiles_usec_"))
 	return err == nil && int64(data)-histograms*histogramBytes < maxMemory/emptyShare
 }

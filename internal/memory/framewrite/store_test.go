@@ -12,6 +12,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/memory/groupstore"
+	"github.com/framedb/framedb/internal/memory/redisinfo"
 	"github.com/framedb/framedb/internal/memory/redismaster"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/internal/test/testkit/redistest"
@@ -41,7 +42,7 @@ func commandsOf(t *testing.T, rdb *redis.Client, f func(), commands ...string) (
 	stats := rdb.Info(t.Context(), "commandstats").Val()
 	for _, command := range commands {
 		n := 0
-		fmt.Sscanf(redismaster.InfoField(stats, "cmdstat_"+command), "calls=%d", &n)
+		fmt.Sscanf(redisinfo.Field(stats, "cmdstat_"+command), "calls=%d", &n)
 		calls = append(calls, n)
 	}
 	return calls

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/memory/redisinfo"
 	"github.com/framedb/framedb/internal/memory/redismaster"
 	"github.com/framedb/framedb/internal/memory/resp"
 )
@@ -32,13 +33,13 @@ func (st Store) Relieve(ctx context.Context) (Relieved, error) {
 		return cn.WithContext(ctx, func() error {
 			reply, err := cn.Do("INFO", "memory")
 			info, _ := reply.(string)
-			used, err1 := strconv.ParseFloat(redismaster.InfoField(info, "used_memory"), 64)
-			maxMemory, err2 := strconv.ParseFloat(redismaster.InfoField(info, "maxmemory"), 64)
+			used, err1 := strconv.ParseFloat(redisinfo.Field(info, "used_memory"), 64)
+			maxMemory, err2 := strconv.ParseFloat(redisinfo.Field(info, "maxmemory"), 64)
 			if err == nil && (err1 != nil || err2 != nil) {
 				return resp.ErrProtocol
 			}
 			// Redis does not count the buffers of a stalled replica against its limit either.
-			uncounted, _ := strconv.ParseFloat(redismaster.InfoField(info, "mem_not_counted_for_evict"), 64)
+			uncounted, _ := strconv.ParseFloat(redisinfo.Field(info, "mem_not_counted_for_evict"), 64)
 			full = maxMemory > 0 && used-uncounted >= fullThreshold*maxMemory
 			return err
 		})

@@ -7,7 +7,6 @@ import (
 	"net"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/lib/serverid"
+	"github.com/framedb/framedb/internal/memory/redisinfo"
 	"github.com/framedb/framedb/internal/memory/resp"
 )
 
@@ -256,17 +256,7 @@ func (l *link) dial(ctx context.Context, socket string) (*Conn, string, error) {
 		c.Close()
 		return nil, "", fmt.Errorf("connect to %s: %w", addr, err)
 	}
-	return &Conn{Conn: c, socket: socket}, InfoField(info, "run_id"), nil
-}
-
-// InfoField finds a field in the answer to INFO.
-func InfoField(info, name string) string {
-	for line := range strings.SplitSeq(info, "\r\n") {
-		if value, ok := strings.CutPrefix(line, name+":"); ok {
-			return value
-		}
-	}
-	return ""
+	return &Conn{Conn: c, socket: socket}, redisinfo.Field(info, "run_id"), nil
 }
 
 // client returns a go-redis client, creating it on first use. It has its own pool of
@@ -323,7 +313,7 @@ func (l *link) check(ctx context.Context, cn *redis.Conn) error {
 	if err != nil {
 		return err
 	}
-	if resp.Role([]any(role)) != wire.RoleMaster || InfoField(info, "run_id") != l.runID {
+	if resp.Role([]any(role)) != wire.RoleMaster || redisinfo.Field(info, "run_id") != l.runID {
 		return errNotMaster
 	}
 	return nil

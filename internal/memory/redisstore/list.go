@@ -11,6 +11,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/lib/listing"
+	"github.com/framedb/framedb/internal/memory/redisinfo"
 )
 
 // A listing scans the database in two passes. The first finds strings, which are foreign
@@ -135,8 +136,7 @@ func scanOnce(ctx context.Context, rdb *redis.Client, at position, match string,
 	if _, err := p.Exec(ctx); err != nil {
 		return nil, at, err
 	}
-	_, id, _ := strings.Cut(info.Val(), "run_id:")
-	id, _, _ = strings.Cut(id, "\r\n")
+	id := redisinfo.Field(info.Val(), "run_id")
 	names, cursor := scan.Val()
 	return names, position{at.pass, cursor, id}, nil
 }

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"regexp"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/memory/redisinfo"
 )
 
 const (
@@ -111,7 +111,7 @@ func (w Write) Await(master Master) error {
 			if err != nil {
 				return Interrupted(err)
 			}
-			if !strings.Contains(info, "role:master") {
+			if redisinfo.Field(info, "role") != "master" {
 				return Interrupted(errors.New("the master has become a replica"))
 			}
 			if !hasOnlineReplica(info) {
