@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/lib/upgrade"
 )
 
 // consumerConn is a consumer's connection to its agent; see wire.ConsumePath. One
@@ -63,17 +64,14 @@ func dialConsumer(ctx context.Context, c *Client, a *agent, hello wire.Consume, 
 		cancel()
 		return nil, answer, wire.Errorf(wire.CodeInvalidArgument, "%v", err)
 	}
-	req.Header.Set("Connection", "Upgrade")
-	req.Header.Set("Upgrade", wire.ConsumeProtocol)
 	c.written.setMinIndex(req)
-	res, err := a.do(req)
+	conn, res, err := upgrade.Do(req, wire.ConsumeProtocol, a.do)
 	late.Stop() // the greeting takes as long as a failover of the cluster
 	if err != nil {
 		cancel()
 		return nil, answer, newTransportError(a.addr, err)
 	}
-	conn, isUpgraded := res.Body.(io.ReadWriteCloser)
-	if res.StatusCode != http.StatusSwitchingProtocols || !isUpgraded {
+	if conn == nil {
 		defer cancel()
 		defer res.Body.Close()
 		return nil, answer, notUpgraded(a, res)

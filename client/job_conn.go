@@ -15,6 +15,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/lib/jobwire"
 	"github.com/framedb/framedb/internal/lib/retry"
+	"github.com/framedb/framedb/internal/lib/upgrade"
 )
 
 const (
@@ -67,17 +68,14 @@ func dialJob(ctx context.Context, r *jobRun, a *agent) (*jobConn, error) {
 	if err != nil {
 		return nil, wire.Errorf(wire.CodeInvalidArgument, "%v", err)
 	}
-	req.Header.Set("Connection", "Upgrade")
-	req.Header.Set("Upgrade", jobwire.Protocol)
 	c.written.setMinIndex(req)
 
-	res, err := a.do(req)
+	conn, res, err := upgrade.Do(req, jobwire.Protocol, a.do)
 	if err != nil {
 		return nil, newTransportError(a.addr, cause(ctx, err))
 	}
 
-	conn, isUpgraded := res.Body.(io.ReadWriteCloser)
-	if res.StatusCode == http.StatusSwitchingProtocols && isUpgraded {
+	if conn != nil {
 		if warning := res.Header.Get(jobwire.HeaderWarning); warning != "" {
 			r.agentWarning.Do(func() { r.warnOfAgent(warning) })
 		}

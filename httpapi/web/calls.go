@@ -3,8 +3,6 @@ package web
 import (
 	"context"
 	"log/slog"
-	"net"
-	"net/http"
 	"time"
 
 	"github.com/gin-gonic/gin"
@@ -12,27 +10,6 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/web/traffic"
 )
-
-// UpgradeSocket takes a connection of the unix socket from net/http. The caller uses socket, and closes conn.
-//
-// Errors: ErrInvalidArgument.
-func UpgradeSocket(c *gin.Context, protocol string) (conn net.Conn, socket *net.UnixConn, err error) {
-	socket, isUnix := c.Request.Context().Value(socketKey{}).(*net.UnixConn)
-	if !isUnix || c.GetHeader("Upgrade") != protocol {
-		return nil, nil, wire.Errorf(wire.CodeInvalidArgument, "this route needs the agent's unix socket, and the header Upgrade: %s", protocol)
-	}
-
-	c.Status(http.StatusSwitchingProtocols)
-	conn, _, err = c.Writer.Hijack()
-	if err != nil {
-		return nil, nil, wire.Errorf(wire.CodeInvalidArgument, "this connection cannot be upgraded: %v", err)
-	}
-
-	// After a failure, the caller's first read fails too.
-	conn.SetDeadline(time.Now().Add(WriteTimeout))
-	conn.Write([]byte("HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " + protocol + "\r\n\r\n"))
-	return conn, socket, nil
-}
 
 // Calls are the calls on an upgraded connection that stand for the requests of one route. They have its
 // rights, metrics, access log and audit lines.

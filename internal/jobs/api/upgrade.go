@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/gin-gonic/gin"
 
@@ -102,22 +101,16 @@ func (s *Service) upgrade(c *gin.Context, protocol, warning string, serve func(n
 	}
 	defer done()
 
-	c.Status(http.StatusSwitchingProtocols)
-	conn, buffered, err := c.Writer.Hijack()
-	if err != nil {
-		return web.Reply{}, wire.Errorf(wire.CodeInvalidArgument, "this connection cannot be upgraded: %v", err)
-	}
-
-	conn.SetDeadline(time.Time{})
-	head := "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " + protocol + "\r\n"
+	extra := http.Header{jobwire.HeaderFeatures: {jobwire.Features}}
 	if warning != "" {
-		head += jobwire.HeaderWarning + ": " + warning + "\r\n"
-	}
-	if _, err := io.WriteString(conn, head+jobwire.HeaderFeatures+": "+jobwire.Features+"\r\n\r\n"); err != nil {
-		conn.Close()
-		return web.Reply{Written: true}, nil
+		extra.Set(jobwire.HeaderWarning, warning)
 	}
 
-	serve(conn, buffered.Reader)
+	conn, in, err := web.Upgrade(c, protocol, extra)
+	if err != nil {
+		return web.Reply{}, err
+	}
+
+	serve(conn, in)
 	return web.Reply{Written: true}, nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/framedb/framedb/internal/lib/caller"
 	"github.com/framedb/framedb/internal/lib/personal"
 	"github.com/framedb/framedb/internal/lib/retry"
+	"github.com/framedb/framedb/internal/lib/upgrade"
 	"github.com/framedb/framedb/internal/persistent/awschain"
 	"github.com/framedb/framedb/internal/persistent/s3url"
 )
@@ -128,7 +129,7 @@ func (l *Lender) lendOnce(ctx context.Context, accepted func()) error {
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 
-	lines, err := upgrade(conn)
+	lines, err := switchProtocol(conn)
 	if err != nil {
 		return err
 	}
@@ -146,21 +147,20 @@ func (l *Lender) lendOnce(ctx context.Context, accepted func()) error {
 	return answer(ctx, conn, lines, first, accepted)
 }
 
-func upgrade(conn net.Conn) (*bufio.Scanner, error) {
-	const head = "POST %s HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: %s\r\n\r\n"
-	if _, err := fmt.Fprintf(conn, head, Path, Protocol); err != nil {
+func switchProtocol(conn net.Conn) (*bufio.Scanner, error) {
+	req, err := http.NewRequest(http.MethodPost, "http://localhost"+Path, nil)
+	if err != nil {
 		return nil, err
 	}
 
-	in := bufio.NewReader(conn)
-	res, err := http.ReadResponse(in, nil)
+	in, res, err := upgrade.Over(conn, req, Protocol)
 	switch {
 	case err != nil:
 		return nil, err
 	case res.StatusCode == http.StatusNotFound:
 		return nil, wire.Errorf(wire.CodeConflict,
 			"the running personal agent is too old for a job on S3: end the programs that use it, and run framedb agent stop")
-	case res.StatusCode != http.StatusSwitchingProtocols:
+	case in == nil:
 		return nil, fmt.Errorf("it answers %s", res.Status)
 	}
 	return bufio.NewScanner(in), nil

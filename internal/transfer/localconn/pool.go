@@ -1,7 +1,6 @@
 package localconn
 
 import (
-	"bufio"
 	"context"
 	"net"
 	"net/http"
@@ -14,6 +13,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/lib/caller"
 	"github.com/framedb/framedb/internal/lib/token"
+	"github.com/framedb/framedb/internal/lib/upgrade"
 )
 
 const (
@@ -170,8 +170,6 @@ func (p *Pool) connect(ctx context.Context, to target) *Call {
 		return nil
 	}
 
-	req.Header.Set("Connection", "Upgrade")
-	req.Header.Set("Upgrade", Protocol)
 	if to.Deployment != "" {
 		req.Header.Set(wire.HeaderDeployment, to.Deployment)
 	}
@@ -212,24 +210,16 @@ func (u *upgrader) RoundTrip(req *http.Request) (*http.Response, error) {
 	conn.SetDeadline(time.Now().Add(u.patience))
 	stop := context.AfterFunc(req.Context(), func() { conn.Close() })
 
-	res, err := exchange(conn, req)
-	if stop() && err == nil && res.StatusCode == http.StatusSwitchingProtocols && res.Header.Get("Upgrade") == Protocol {
+	// The buffer of switched holds no byte of the protocol, because the client speaks first.
+	switched, res, err := upgrade.Over(conn, req.Clone(req.Context()), Protocol)
+	if err == nil {
+		res.Body = http.NoBody
+	}
+
+	if stop() && switched != nil {
 		u.upgraded = conn.(*net.UnixConn)
 	} else {
 		conn.Close()
-	}
-	return res, err
-}
-
-// exchange loses no byte of the protocol in its buffer, because the client speaks first.
-func exchange(conn net.Conn, req *http.Request) (*http.Response, error) {
-	if err := req.Write(conn); err != nil {
-		return nil, err
-	}
-
-	res, err := http.ReadResponse(bufio.NewReader(conn), req)
-	if err == nil {
-		res.Body = http.NoBody
 	}
 	return res, err
 }

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"net"
-	"net/http"
 	"strings"
 
 	"github.com/gin-gonic/gin"
@@ -39,17 +38,11 @@ func (s *Service) Consume(c *gin.Context) (web.Reply, error) {
 	if c.Request.ProtoMajor != 1 {
 		return web.Reply{}, wire.Errorf(wire.CodeInvalidArgument, "this connection cannot be upgraded: use HTTP/1.1")
 	}
-	c.Status(http.StatusSwitchingProtocols)
-	conn, rw, err := c.Writer.Hijack()
+	conn, in, err := web.Upgrade(c, wire.ConsumeProtocol, nil)
 	if err != nil {
-		return web.Reply{}, wire.Errorf(wire.CodeInvalidArgument, "this connection cannot be upgraded: %v", err)
-	}
-	if _, err := conn.Write([]byte("HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " + wire.ConsumeProtocol + "\r\n\r\n")); err != nil {
-		conn.Close()
-		return web.Reply{Written: true}, nil
+		return web.Reply{}, err
 	}
 	defer context.AfterFunc(web.Revoked(c), func() { conn.Close() })()
-	in := rw.Reader
 	if scope := web.ScopeOf(c); scope != nil {
 		if in = s.narrowHello(conn, in, scope, s.cfg.Web.RoleOf(c) >= web.Writer); in == nil {
 			conn.Close()

@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/lib/buffers"
 	"github.com/framedb/framedb/internal/lib/peerauth"
+	"github.com/framedb/framedb/internal/lib/upgrade"
 	"github.com/framedb/framedb/internal/persistent/bodies"
 	"github.com/framedb/framedb/internal/persistent/buckets/stall"
 	"github.com/framedb/framedb/raftstore/state"
@@ -110,16 +111,13 @@ func (c *Client) Upgrade(ctx context.Context, node wire.NodeName, path, protocol
 	if err != nil {
 		return nil, err
 	}
-	req.Header.Set("Connection", "Upgrade")
-	req.Header.Set("Upgrade", protocol)
 
-	res, err := c.transport.RoundTrip(req)
+	conn, res, err := upgrade.Do(req, protocol, c.transport.RoundTrip)
 	if err != nil {
 		return nil, err
 	}
 
-	conn, isUpgraded := res.Body.(io.ReadWriteCloser)
-	if !isUpgraded {
+	if conn == nil {
 		res.Body.Close()
 		return nil, bodies.Transient("node %s answers with status %d", node, res.StatusCode)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/internal/lib/jobwire"
+	"github.com/framedb/framedb/internal/lib/upgrade"
 	"github.com/framedb/framedb/internal/test/testkit"
 )
 
@@ -22,16 +23,18 @@ type Worker struct {
 
 // Connect joins a job, which is given as BUCKET/NAME, through an agent's unix socket.
 func Connect(socket, job string, hello jobwire.Hello) (*Worker, error) {
+	req, err := http.NewRequest(http.MethodGet, "http://agent/v1/jobs/"+job+"/work", nil)
+	if err != nil {
+		return nil, err
+	}
+
 	conn, err := net.Dial("unix", socket)
 	if err != nil {
 		return nil, err
 	}
 
-	w := &Worker{Conn: conn, in: bufio.NewReader(conn)}
-	fmt.Fprintf(conn, "GET /v1/jobs/%s/work HTTP/1.1\r\nHost: agent\r\nConnection: Upgrade\r\nUpgrade: %s\r\n\r\n", job, jobwire.Protocol)
-
-	res, err := http.ReadResponse(w.in, nil)
-	if err == nil && res.StatusCode != http.StatusSwitchingProtocols {
+	switched, res, err := upgrade.Over(conn, req, jobwire.Protocol)
+	if err == nil && switched == nil {
 		text, _ := io.ReadAll(res.Body)
 		err = fmt.Errorf("%s: %s", res.Status, text)
 	}
@@ -40,6 +43,7 @@ func Connect(socket, job string, hello jobwire.Hello) (*Worker, error) {
 		return nil, err
 	}
 
+	w := &Worker{Conn: conn, in: bufio.NewReader(switched)}
 	w.Send(jobwire.Message{Op: jobwire.OpHello, Hello: &hello})
 	return w, nil
 }
