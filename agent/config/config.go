@@ -5,14 +5,16 @@
 package config
 
 import (
+	"errors"
 	"log/slog"
 	"os"
 	"reflect"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
-	"github.com/goccy/go-yaml"
+	"go.yaml.in/yaml/v3"
 
 	"github.com/framedb/framedb/actors/memory"
 	"github.com/framedb/framedb/client/wire"
@@ -296,19 +298,22 @@ func findField(key string) (field, bool) {
 // YAML returns the effective configuration as a loadable file. It contains no secrets,
 // because no key does.
 func (c Config) YAML() string {
-	values := yaml.MapSlice{}
+	var text strings.Builder
 	for _, f := range fields() {
 		value := reflect.ValueOf(c).Field(f.index).Interface()
 		if percent, isShare := c.minFreePercents[f.key]; isShare {
 			value = strconv.FormatInt(percent, 10) + "%"
 		}
-		values = append(values, yaml.MapItem{Key: f.key, Value: value})
+
+		// A map would lose the order of the keys, so each has its own encoder.
+		e := yaml.NewEncoder(&text)
+		e.SetIndent(2)
+		e.CompactSeqIndent()
+		if err := errors.Join(e.Encode(map[string]any{f.key: value}), e.Close()); err != nil {
+			return err.Error() // strings, numbers and lists always marshal
+		}
 	}
-	b, err := yaml.Marshal(values)
-	if err != nil {
-		return err.Error() // strings, numbers and lists always marshal
-	}
-	return string(b)
+	return text.String()
 }
 
 // NewLogger makes the agent's logger from the configuration.

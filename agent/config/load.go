@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	koanfyaml "github.com/knadh/koanf/parsers/yaml"
 	"github.com/knadh/koanf/providers/env/v2"
 	"github.com/knadh/koanf/providers/posflag"
 	"github.com/knadh/koanf/v2"
@@ -153,7 +152,7 @@ func loadFile(k *koanf.Koanf, path string, old *formerValues) error {
 	own := koanf.New(".")
 	text, err := textfile.Read(path)
 	if err == nil {
-		err = yamlfile.NameOddSpace(text, own.Load(fileText(text), koanfyaml.Parser())) // as earlier versions read it
+		err = yamlfile.NameOddSpace(text, own.Load(fileText(text), nil)) // as earlier versions read it
 	}
 	var literal map[string]json.RawMessage
 	if err == nil && len(own.Keys()) > 0 {

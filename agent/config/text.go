@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"github.com/knadh/koanf/v2"
+	"go.yaml.in/yaml/v3"
 
 	"github.com/framedb/framedb/agent/datadir"
 	"github.com/framedb/framedb/client/wire"
@@ -168,8 +168,12 @@ func (c *Config) expandHome() error {
 // fileText is a koanf.Provider of a file's text.
 type fileText []byte
 
-func (t fileText) ReadBytes() ([]byte, error)    { return t, nil }
-func (t fileText) Read() (map[string]any, error) { return nil, errors.ErrUnsupported }
+func (t fileText) ReadBytes() ([]byte, error) { return t, nil }
+
+func (t fileText) Read() (values map[string]any, err error) {
+	err = yaml.Unmarshal(t, &values)
+	return values, err
+}
 
 // FormerTag returns a node tag as earlier versions read it, and whether that differs.
 func FormerTag(c *Config, tag wire.NodeTag) (wire.NodeTag, bool) {

@@ -24,36 +24,36 @@ import (
 // The keys never appear in errors or logs.
 type Target struct {
 	// Name identifies the target: 1 to 63 lower-case letters, digits and '-'.
-	Name string `json:"name"`
+	Name string `json:"name" yaml:"name"`
 	// Directory takes the place of all fields below. Only a backup target may have it.
-	Directory string `json:"directory,omitempty"`
+	Directory string `json:"directory,omitempty" yaml:"directory,omitempty"`
 	// Endpoint is host or host:port of the S3 server.
-	Endpoint string `json:"endpoint"`
+	Endpoint string `json:"endpoint" yaml:"endpoint"`
 	// Bucket must exist, and must not expire or archive objects.
-	Bucket string `json:"bucket"`
+	Bucket string `json:"bucket" yaml:"bucket"`
 	// Prefix is put before all keys in the bucket; empty for none.
-	Prefix string `json:"prefix,omitempty"`
+	Prefix string `json:"prefix,omitempty" yaml:"prefix,omitempty"`
 	// Region is the bucket's region. The default is us-east-1, which most servers other than
 	// Amazon's accept.
-	Region string `json:"region,omitempty"`
+	Region string `json:"region,omitempty" yaml:"region,omitempty"`
 	// AccessKeyFile and SecretKeyFile are the paths of files that hold one key each. White
 	// space around the key is ignored.
-	AccessKeyFile string `json:"access_key_file"`
-	SecretKeyFile string `json:"secret_key_file"`
+	AccessKeyFile string `json:"access_key_file" yaml:"access_key_file"`
+	SecretKeyFile string `json:"secret_key_file" yaml:"secret_key_file"`
 	// SessionTokenFile is the path of a file that holds the token of temporary keys; empty for none.
-	SessionTokenFile string `json:"session_token_file,omitempty"`
+	SessionTokenFile string `json:"session_token_file,omitempty" yaml:"session_token_file,omitempty"`
 	// Credentials is "aws" for AWS's chain of credentials in place of the files, or else empty. Region then
 	// defaults to AWS_REGION.
-	Credentials string `json:"credentials,omitempty"`
+	Credentials string `json:"credentials,omitempty" yaml:"credentials,omitempty"`
 	// Anonymous sends no keys, for a public bucket. Only NewReader takes it.
-	Anonymous bool `json:"anonymous,omitempty"`
+	Anonymous bool `json:"anonymous,omitempty" yaml:"anonymous,omitempty"`
 	// CAFile holds PEM certificates to trust in addition to the system's. New reads it.
-	CAFile string `json:"ca_file,omitempty"`
+	CAFile string `json:"ca_file,omitempty" yaml:"ca_file,omitempty"`
 	// Insecure selects plain HTTP. An attacker on the network can then read all data, and
 	// change whatever request signatures do not cover.
-	Insecure bool `json:"insecure,omitempty"`
+	Insecure bool `json:"insecure,omitempty" yaml:"insecure,omitempty"`
 	// VirtualHost sends requests to BUCKET.ENDPOINT, for a server that refuses the bucket in the path.
-	VirtualHost bool `json:"virtual_host,omitempty"`
+	VirtualHost bool `json:"virtual_host,omitempty" yaml:"virtual_host,omitempty"`
 }
 
 const (
