@@ -17,6 +17,7 @@ from typing import Any, BinaryIO, cast
 from .._errors import InvalidArgumentError, UnavailableError, error_from_json
 from .._transport.http import Agent, NoResponseError
 from .._transport.redis import read_exactly
+from .._transport.upgrade import read_answer, upgrade_request
 from .memory import Memory
 from .response import decode_response
 from .run_ends import RunEnds
@@ -102,17 +103,13 @@ class ConsumerConnection:
 
     def _upgrade(self) -> None:
         self.agent.has_new_token()
-        headers = {**self.agent.headers(), "Connection": "Upgrade", "Upgrade": _PROTOCOL}
-        lines = [f"{name}: {value}" for name, value in headers.items()]
-        self._socket.sendall("\r\n".join(["GET /v1/consume HTTP/1.1", *lines, "\r\n"]).encode())
-        status = self._in.readline(1024).split()
-        response_headers = http.client.parse_headers(self._in)
-        if len(status) < 2 or status[1] != b"101":
-            ends_by_closing = response_headers.get("Connection") == "close"  # as the refusal of plain HTTP does
-            length = int(response_headers.get("Content-Length") or (_MAX_ERROR if ends_by_closing else 0))
+        self._socket.sendall(upgrade_request("/v1/consume", _PROTOCOL, self.agent.headers()))
+        answer = read_answer(self._in)
+        if not answer.accepts(_PROTOCOL):
+            ends_by_closing = answer.headers.get("Connection") == "close"  # as the refusal of plain HTTP does
+            length = int(answer.headers.get("Content-Length") or (_MAX_ERROR if ends_by_closing else 0))
             body = self._in.read(min(length, _MAX_ERROR))
-            code = int(status[1]) if len(status) > 1 and status[1].isdigit() else 500
-            error = self.agent.decode_error(max(code, 400), response_headers, body)
+            error = self.agent.decode_error(max(answer.status or 500, 400), answer.headers, body)
             if getattr(error, "field", "") == "source":  # the agent took the request for one of plain HTTP
                 raise InvalidArgumentError(
                     f"a proxy at {self.agent.address} has dropped the header Upgrade",

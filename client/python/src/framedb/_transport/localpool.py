@@ -12,6 +12,7 @@ from collections.abc import Mapping
 from typing import Protocol
 
 from .localconn import Connection
+from .upgrade import read_answer, upgrade_request
 
 _PROTOCOL = "framedb-objects/1"
 _PATIENCE = 2.0  # seconds for which a call waits for the agent, before it is repeated over HTTP
@@ -116,12 +117,12 @@ def _is_supported() -> bool:
 
 def _upgrade(sock: socket.socket, instance: str, headers: Mapping[str, str]) -> bool:
     """Report whether the agent has switched to the protocol."""
-    fields = {**headers, "Connection": "Upgrade", "Upgrade": _PROTOCOL}
-    lines = [f"GET {instance.removesuffix('objects')}connection HTTP/1.1"]
-    lines += [f"{name}: {value}" for name, value in fields.items()]
-    sock.sendall("\r\n".join([*lines, "", ""]).encode("latin-1"), socket.MSG_NOSIGNAL)
+    target = instance.removesuffix("objects") + "connection"
+    sock.sendall(upgrade_request(target, _PROTOCOL, headers), socket.MSG_NOSIGNAL)
 
     # Its buffer takes no byte of the protocol, because the client speaks first.
-    with http.client.HTTPResponse(sock) as response:
-        response.begin()
-        return response.status == http.client.SWITCHING_PROTOCOLS and response.headers.get("Upgrade") == _PROTOCOL
+    with sock.makefile("rb") as reader:
+        answer = read_answer(reader)
+    if not answer.status:
+        raise ConnectionResetError("the agent has closed the connection")
+    return answer.accepts(_PROTOCOL)

@@ -19,6 +19,7 @@ from ..._errors import Error
 from ..._fork import register
 from ..._transport.dead_peer import check_peer
 from ..._transport.http import Agent
+from ..._transport.upgrade import Answer, upgrade_headers
 from ..bar import Bar
 from ..directory import seen_files
 from ..executor.signals import STOP_SIGNALS, Signals
@@ -85,10 +86,9 @@ def upgrade(agent: Agent, target: str, timeout: float, warn: Callable[[str], Non
 
     Raises NoResponseError, and Error for a refusal.
     """
-    headers = {"Connection": "Upgrade", "Upgrade": PROTOCOL}
-    connection, response = agent.open("GET", target, None, headers, timeout, once=True)
+    connection, response = agent.open("GET", target, None, upgrade_headers(PROTOCOL), timeout, once=True)
     response.close()
-    if response.status != 101:
+    if not Answer(response.status, response.headers).accepts(PROTOCOL):
         connection.close()
         remedy = "is the address right?"
         raise Error(f"{agent.address} has answered {response.status}, which is not from FrameDB: {remedy}")
