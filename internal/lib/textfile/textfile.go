@@ -44,9 +44,7 @@ func Read(path string) ([]byte, error) {
 // Decode returns text as UTF-8, with \n line endings and no byte-order mark. It may be UTF-16
 // if it starts with a byte-order mark.
 func Decode(b []byte) []byte {
-	if text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), b); err == nil {
-		b = text
-	}
+	b, _, _ = transform.Bytes(unicode.BOMOverride(transform.Nop), b) // bad UTF-16 becomes U+FFFD, and is no error
 
 	b = bytes.ReplaceAll(b, []byte("\r\n"), []byte("\n"))
 	return bytes.ReplaceAll(b, []byte("\r"), []byte("\n"))

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-import codecs
 import contextlib
+import json
 import os
 import re
 import socket
@@ -201,7 +201,7 @@ _MAX_SECRET = 1 << 20  # bytes
 
 
 def _read_secret(variable: str, path: str) -> str:
-    """Read a file as the agent does: UTF-8, or UTF-16 with a byte-order mark."""
+    """Read a file in UTF-8, UTF-16 or UTF-32."""
     try:
         with open(path, "rb") as file:
             data = file.read(_MAX_SECRET + 1)
@@ -209,8 +209,7 @@ def _read_secret(variable: str, path: str) -> str:
         raise invalid(variable, str(e)) from e
     if len(data) > _MAX_SECRET:
         raise invalid(variable, f"{path} is larger than 1 MiB: check that it is the right file")
-    wide = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
-    return data.decode("utf-16" if wide else "utf-8-sig", errors="replace").strip()
+    return data.decode(json.detect_encoding(data), errors="replace").strip()
 
 
 def _password_file(path: str) -> str:
