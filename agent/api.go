@@ -18,14 +18,13 @@ func serve(_ context.Context, a *agent) error {
 		Node: a.node, Version: version, Driver: a.driver.Name(), Namespace: a.cfg.Namespace,
 		Socket: a.cfg.Socket, SocketDir: a.cfg.SocketDir, StartedAt: a.started,
 		Store: a.store, Raft: a.store, Sync: a.actors, Sentinels: a.sentinels, Objects: a.objects, Backups: a.backups, Ingest: a.ingest, Counters: a.counters, Nodes: a.nodes(), Password: a.password, Tokens: a.tokens,
-		Members: a.members, Findings: a.health.Findings, AuditFile: a.cfg.AuditFile, Ready: a.ready, Dial: network.Dial, PageHosts: a.cfg.PageHosts, FFmpeg: a.cfg.FFmpeg,
+		Members: a.members, Findings: a.health.Findings, AuditFile: a.cfg.AuditFile, Ready: a.ready, Dial: network.Dial, PageHosts: a.cfg.PageHosts,
 		S3URL: a.s3URL(), S3Domains: a.cfg.S3Domains, S3Origins: a.cfg.S3CORSOrigins,
 		OtherPasswords: func() []string { return a.acceptedPasswords().Admin },
 		Logger:         a.log, Gatherer: a.metrics, Registerer: a.metrics, Specs: specs{a}, CheckStorage: specs{a}.checkStorage,
 		ReadLocal: a.local.read, Offer: a.offerFrame,
 		Buckets: a.buckets, GiveUpNode: a.actors.GiveUpNode, CheckPodDatabase: a.inPod.checker(), CopyNodes: a.copyNodes,
 		Prover: a.prover, IsPersonal: a.cfg.Personal,
-		ThumbnailTimeout: config.ExtraOf(&a.cfg).ThumbnailTimeout,
 	}
 	if a.cfg.Personal {
 		cfg.Connected = a.idleness.Connected

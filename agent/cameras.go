@@ -8,6 +8,7 @@ import (
 	"github.com/framedb/framedb/actors/ingest/intake"
 	"github.com/framedb/framedb/actors/memory"
 	"github.com/framedb/framedb/agent/cli/doctor"
+	"github.com/framedb/framedb/agent/config"
 	"github.com/framedb/framedb/agent/datadir"
 	"github.com/framedb/framedb/agent/health"
 	"github.com/framedb/framedb/client/frames"
@@ -61,6 +62,7 @@ func addCamerasToActors(a *agent, cfg *actors.Config) {
 }
 
 func addCamerasToAPI(a *agent, cfg *httpapi.Config) {
+	cfg.FFmpeg, cfg.ThumbnailTimeout = a.cfg.FFmpeg, config.ExtraOf(&a.cfg).ThumbnailTimeout
 	cfg.Consumers, cfg.Groups = a.consumers, a.consumers
 	cfg.Unstored, cfg.DiscardUnstored = a.recorder.Unstored, a.recorder.Discard
 }
