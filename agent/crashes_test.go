@@ -188,7 +188,7 @@ func TestPanicsAreContained(t *testing.T) {
 		status   string
 	}{
 		{crashlog.Sweeper, "sweep.(*Sweeper)", func() {}, "the sweeper actor of cluster c"}, // of either cluster
-		{crashlog.Watch, "instance.(*watch)", disconnect, "the watch actor of cluster c1 crashed on node"},
+		{crashlog.Watch, "memory.(*watch)", disconnect, "the watch actor of cluster c1 crashed on node"},
 		{crashlog.Counter, "refcount.(*Service)", disconnect, "the counter actor of cluster c1 crashed on node"},
 		{crashlog.Keeper, "keeper.(*announcer)", disconnect, "the keeper actor of cluster c1 crashed on node"},
 		{crashlog.Ingest, "ingest.(*Memory).Store", refuseWrite, "the ingest actor of cluster c1 crashed on node"},
