@@ -7,6 +7,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/test/testkit/buckettest"
 )
 
 func TestDatabaseThatCannotBeReadIsNotCalledLost(t *testing.T) {
@@ -18,5 +19,5 @@ func TestDatabaseThatCannotBeReadIsNotCalledLost(t *testing.T) {
 	defer service.Close()
 
 	err := service.CheckDatabase(t.Context(), service.Folders().FolderOf("corpus", "0123456789abcdef"))
-	wantWords(t, err, wire.CodeUnavailable, "the agent's user")
+	buckettest.WantWords(t, err, wire.CodeUnavailable, "the agent's user")
 }

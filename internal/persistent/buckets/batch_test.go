@@ -22,27 +22,27 @@ func mixedBatch() []bodies.SmallSwap {
 	return []bodies.SmallSwap{
 		{Key: "a", Data: testkit.Noise("a", bodies.MaxInline)},
 		{Key: "b", Data: testkit.Noise("b", bodies.MaxInline+1)},
-		{Key: "c", Data: testkit.Noise("c", bodySize)},
+		{Key: "c", Data: testkit.Noise("c", buckettest.BodySize)},
 	}
 }
 
 func testBatchStoresBodiesWithRecords(t *testing.T, database *mysqltest.Server) {
 	var isUp atomic.Bool
-	store := &hookedStore{write: func(write func() error) error {
+	store := &buckettest.HookedStore{OnWrite: func(write func() error) error {
 		if !isUp.Swap(true) {
 			return waitableError()
 		}
 		return write()
 	}}
-	b := buckettest.New(t, database, store.install)
+	b := buckettest.New(t, database, store.Install)
 	noError(t, b.Catalog.SwapAll(t.Context(), mixedBatch()))
 
 	age(t, b, time.Hour)
-	sweepAsOwner(t, b)
-	wantBodies(t, b, 2)
+	buckettest.SweepAsOwner(t, b)
+	buckettest.WantBodies(t, b, 2)
 
 	for _, swap := range mixedBatch() {
-		wantNoise(t, b.Store, swap.Key, int64(len(swap.Data)))
+		buckettest.WantNoise(t, b.Store, swap.Key, int64(len(swap.Data)))
 		entry, err := b.Catalog.Find(t.Context(), swap.Key)
 		noError(t, err)
 		if !entry.HasBody {
@@ -58,22 +58,22 @@ func testBatchStoresBodiesWithRecords(t *testing.T, database *mysqltest.Server) 
 }
 
 func testFailedBatchLeavesNothing(t *testing.T, database *mysqltest.Server) {
-	store := &hookedStore{}
-	b := buckettest.New(t, database, store.install, func(b *bodies.Bucket) { b.Limit = 2 * bodySize })
+	store := &buckettest.HookedStore{}
+	b := buckettest.New(t, database, store.Install, func(b *bodies.Bucket) { b.Limit = 2 * buckettest.BodySize })
 	wantFailure := func(what string, batch []bodies.SmallSwap, want wire.Code) {
 		t.Helper()
-		wantErrorCode(t, what, b.Catalog.SwapAll(t.Context(), batch), want)
+		buckettest.WantErrorCode(t, what, b.Catalog.SwapAll(t.Context(), batch), want)
 
 		for _, key := range []objects.Key{"a", "b"} {
 			_, err := b.Stat(t.Context(), key)
-			wantErrorCode(t, what, err, wire.CodeNotFound)
+			buckettest.WantErrorCode(t, what, err, wire.CodeNotFound)
 		}
-		sweepAsOwner(t, b)
-		wantBodies(t, b, 0)
+		buckettest.SweepAsOwner(t, b)
+		buckettest.WantBodies(t, b, 0)
 	}
 
 	var writes atomic.Int32
-	store.write = func(write func() error) error {
+	store.OnWrite = func(write func() error) error {
 		if writes.Add(1) == 2 {
 			return errors.Join(write(), waitableError())
 		}
@@ -86,23 +86,23 @@ func testFailedBatchLeavesNothing(t *testing.T, database *mysqltest.Server) {
 
 	giveUp := sync.OnceFunc(func() {
 		age(t, b, time.Hour)
-		sweepAsOwner(t, b)
+		buckettest.SweepAsOwner(t, b)
 	})
-	store.write = func(write func() error) error {
+	store.OnWrite = func(write func() error) error {
 		giveUp()
 		return write()
 	}
 	wantFailure("a batch that the sweep has given up", mixedBatch(), wire.CodeConflict)
 
-	store.write = nil
-	noError(t, putNoise(t.Context(), b.Store, "c", 1))
+	store.OnWrite = nil
+	noError(t, buckettest.PutNoise(t.Context(), b.Store, "c", 1))
 	wantFailure("a key in use", mixedBatch(), wire.CodePrecondition)
 
-	store.write = func(func() error) error { return io.ErrClosedPipe } // these are refused before any write
+	store.OnWrite = func(func() error) error { return io.ErrClosedPipe } // these are refused before any write
 	replacing := mixedBatch()
 	replacing[2].Old = b.NameOf(t, "c")
 	wantFailure("a replacement", replacing, wire.CodePrecondition)
-	wantFailure("a full bucket", append(mixedBatch(), bodies.SmallSwap{Key: "d", Data: make([]byte, bodySize)}), wire.CodeDiskFull)
+	wantFailure("a full bucket", append(mixedBatch(), bodies.SmallSwap{Key: "d", Data: make([]byte, buckettest.BodySize)}), wire.CodeDiskFull)
 }
 
 func testBodyReplacesARowWithoutMetadata(t *testing.T, database *mysqltest.Server) {
@@ -112,6 +112,6 @@ func testBodyReplacesARowWithoutMetadata(t *testing.T, database *mysqltest.Serve
 		t.Errorf("got %q and %v, want the row", got, err)
 	}
 
-	noError(t, putNoise(t.Context(), b.Store, "a", bodySize))
-	wantNoise(t, b.Store, "a", bodySize)
+	noError(t, buckettest.PutNoise(t.Context(), b.Store, "a", buckettest.BodySize))
+	buckettest.WantNoise(t, b.Store, "a", buckettest.BodySize)
 }

@@ -63,7 +63,7 @@ func (b cachedBucket) get(offset, wantOpens int64) {
 func TestCacheInFrontOfBodies(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
-	database := startDatabase(t)
+	database := buckettest.StartDatabase(t)
 
 	start := func(t *testing.T, limit int64, fills bool) cachedBucket {
 		b := cachedBucket{t: t, data: testkit.Noise("a", 700_000), origin: &countedOrigin{}, folder: t.TempDir()}

@@ -16,8 +16,8 @@ import (
 func TestBodyWithSeveralRowsOfChecksums(t *testing.T) {
 	testkit.Slow(t)
 	const extent, size = 64 << 20, 64<<20 + 300_000
-	b := buckettest.New(t, startDatabase(t))
-	noError(t, putNoise(t.Context(), b.Store, "a", size))
+	b := buckettest.New(t, buckettest.StartDatabase(t))
+	noError(t, buckettest.PutNoise(t.Context(), b.Store, "a", size))
 	data := testkit.Noise("a", size)
 
 	for _, part := range []objects.Range{

@@ -19,7 +19,7 @@ import (
 
 func TestFence(t *testing.T) {
 	t.Parallel()
-	database := startDatabase(t)
+	database := buckettest.StartDatabase(t)
 
 	for name, test := range map[string]func(*fenced){
 		"RefusesPutsBeforeTheRemoval": testFenceRefusesPutsBeforeTheRemoval,
@@ -78,8 +78,8 @@ func (f *fenced) apply(cmd state.Command) error {
 // waysToPut each store an object under a key.
 func (f *fenced) waysToPut() (ways []func(objects.Key) error) {
 	ctx := f.t.Context()
-	for _, size := range []int64{0, 1, bodySize} {
-		ways = append(ways, func(key objects.Key) error { return putNoise(ctx, f.Store, key, size) }, func(key objects.Key) error {
+	for _, size := range []int64{0, 1, buckettest.BodySize} {
+		ways = append(ways, func(key objects.Key) error { return buckettest.PutNoise(ctx, f.Store, key, size) }, func(key objects.Key) error {
 			return f.Catalog.SwapAll(ctx, []bodies.SmallSwap{{Key: key, Data: make([]byte, min(size, 2))}})
 		})
 	}
@@ -154,7 +154,7 @@ func testFenceEndsWithARefusedRemoval(f *fenced) {
 
 	var counted int64
 	noError(f.t, f.DB.QueryRow("SELECT SUM(bytes) FROM framedb_usage").Scan(&counted))
-	if want := int64(bodySize + 4); counted != want {
+	if want := int64(buckettest.BodySize + 4); counted != want {
 		f.t.Errorf("got a count of %d bytes, want %d", counted, want)
 	}
 }

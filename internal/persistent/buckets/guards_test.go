@@ -16,32 +16,20 @@ import (
 	"github.com/framedb/framedb/internal/persistent/bodies"
 	"github.com/framedb/framedb/internal/persistent/buckets"
 	"github.com/framedb/framedb/internal/persistent/buckets/checks"
-	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/internal/test/testkit/buckettest"
 	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/test/testkit/storetest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// rowOn returns a bucket that has never been ready, and whose files are on a node.
-func rowOn(node wire.NodeName) *wire.PersistentInstance {
-	row := &wire.PersistentInstance{ID: "corpus"}
-	row.Bodies = &wire.Bodies{Node: node, Identity: "0123456789abcdef"}
-	return row
-}
-
-func writeNoise(t *testing.T, store bodies.Store) error {
-	return store.Write(t.Context(), bodies.Name{1}, testkit.NoiseReader("a", bodySize), bodySize)
-}
-
 func TestDirWithTheMarkerOfAnotherBucketIsLeftAlone(t *testing.T) {
 	t.Parallel()
-	dir := buckets.New(buckets.Config{Node: "n1", Dir: t.TempDir()}).Folders().Dir(rowOn("n1"))
+	dir := buckets.New(buckets.Config{Node: "n1", Dir: t.TempDir()}).Folders().Dir(buckettest.RowOn("n1"))
 	noError(t, dir.Create())
-	noError(t, writeNoise(t, dir))
+	noError(t, buckettest.WriteNoise(t, dir))
 
 	noError(t, os.WriteFile(filepath.Join(dir.Path(), "bucket"), []byte("other ffffffffffffffff\n"), 0o600))
-	wantErrorCode(t, "remove", dir.Remove(t.Context(), []bodies.Name{{1}}), wire.CodeUnavailable)
+	buckettest.WantErrorCode(t, "remove", dir.Remove(t.Context(), []bodies.Name{{1}}), wire.CodeUnavailable)
 	if got := buckettest.Bodies(t, dir.Path()); len(got) != 1 {
 		t.Errorf("got the files %v, want the one that was written", got)
 	}
@@ -49,13 +37,13 @@ func TestDirWithTheMarkerOfAnotherBucketIsLeftAlone(t *testing.T) {
 
 func TestRemovalKeepsTheFilesThatANewBucketHasFound(t *testing.T) {
 	t.Parallel()
-	service, row := buckets.New(buckets.Config{Node: "n1", Dir: t.TempDir()}), rowOn("n1")
+	service, row := buckets.New(buckets.Config{Node: "n1", Dir: t.TempDir()}), buckettest.RowOn("n1")
 	dir := service.Folders().Dir(row)
 	noError(t, dir.Create())
-	noError(t, writeNoise(t, dir))
+	noError(t, buckettest.WriteNoise(t, dir))
 
 	noError(t, service.RemoveBucket(t.Context(), row, nil))
-	file, err := dir.File(bodies.Name{1}, bodySize)
+	file, err := dir.File(bodies.Name{1}, buckettest.BodySize)
 	noError(t, err)
 	file.Close()
 
@@ -82,40 +70,40 @@ func TestRemoteWriteFailsIfOtherBytesArrive(t *testing.T) {
 	service := buckets.New(buckets.Config{Node: "n1", View: store.View, Dial: dial})
 	defer service.Close()
 
-	bucket, err := service.Bucket(rowOn("n2"))
+	bucket, err := service.Bucket(buckettest.RowOn("n2"))
 	noError(t, err)
-	wantWords(t, writeNoise(t, bucket.Store), wire.CodeUnavailable, "other bytes")
+	buckettest.WantWords(t, buckettest.WriteNoise(t, bucket.Store), wire.CodeUnavailable, "other bytes")
 }
 
 // A commit whose answer is lost has deleted the announcement, and its put fails.
 func testFailedPutSparesABodyThatMayBeCommitted(t *testing.T, database *mysqltest.Server) {
-	store := &hookedStore{}
-	b := buckettest.New(t, database, store.install)
+	store := &buckettest.HookedStore{}
+	b := buckettest.New(t, database, store.Install)
 
-	store.write = func(write func() error) error {
+	store.OnWrite = func(write func() error) error {
 		noError(t, write())
 		_, err := b.DB.Exec("DELETE FROM framedb_uploads")
 		noError(t, err)
 		return wire.ErrOutcomeUnknown
 	}
-	wantErrorCode(t, "put", putNoise(t.Context(), b.Store, "a", bodySize), wire.CodeOutcomeUnknown)
+	buckettest.WantErrorCode(t, "put", buckettest.PutNoise(t.Context(), b.Store, "a", buckettest.BodySize), wire.CodeOutcomeUnknown)
 
-	sweepAsOwner(t, b)
-	wantBodies(t, b, 1)
+	buckettest.SweepAsOwner(t, b)
+	buckettest.WantBodies(t, b, 1)
 }
 
 func testReadyBucketGetsNoEmptyHalf(t *testing.T, database *mysqltest.Server) {
 	b := newInStore(t, database, false)
-	b.row.Bodies = rowOn("n1").Bodies
+	b.row.Bodies = buckettest.RowOn("n1").Bodies
 	b.ready()
 
 	dir := b.service.Folders().Dir(&b.row)
 	noError(t, dir.Destroy())
 	noError(t, b.prepare())
-	wantErrorCode(t, "the folder", dir.Probe(), wire.CodeUnavailable)
+	buckettest.WantErrorCode(t, "the folder", dir.Probe(), wire.CodeUnavailable)
 
 	b.useNewDatabase(database)
-	wantWords(t, b.prepare(), wire.CodeUnavailable, "lost or replaced")
+	buckettest.WantWords(t, b.prepare(), wire.CodeUnavailable, "lost or replaced")
 }
 
 // A full disk has no room for a table.

@@ -22,7 +22,7 @@ import (
 func TestBodyThroughItsLife(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
-	database := startDatabase(t)
+	database := buckettest.StartDatabase(t)
 
 	for name, test := range map[string]func(*testing.T, *mysqltest.Server){
 		"OnlyLargeObjectsAreFiles":       testOnlyLargeObjectsAreFiles,
@@ -56,11 +56,11 @@ func testOnlyLargeObjectsAreFiles(t *testing.T, database *mysqltest.Server) {
 	b := buckettest.New(t, database)
 
 	for key, size := range map[objects.Key]int64{"small": bodies.MaxInline, "large": bodies.MaxInline + 1} {
-		noError(t, putNoise(t.Context(), b.Store, key, size))
+		noError(t, buckettest.PutNoise(t.Context(), b.Store, key, size))
 		_, err := b.Put(t.Context(), key+"-streamed", testkit.NoiseReader("s", size), objects.PutOptions{})
 		noError(t, err)
 	}
-	wantBodies(t, b, 2)
+	buckettest.WantBodies(t, b, 2)
 
 	for path, want := range map[string]os.FileMode{b.PathOf(t, "large"): 0o444, b.Dir.Path(): 0o700} {
 		if info, err := os.Stat(path); err != nil || info.Mode().Perm() != want {
@@ -71,32 +71,32 @@ func testOnlyLargeObjectsAreFiles(t *testing.T, database *mysqltest.Server) {
 
 func testDownloadKeepsItsVersion(t *testing.T, database *mysqltest.Server) {
 	b := buckettest.New(t, database)
-	noError(t, putNoise(t.Context(), b.Store, "a", bodySize))
+	noError(t, buckettest.PutNoise(t.Context(), b.Store, "a", buckettest.BodySize))
 
 	r, err := b.Get(t.Context(), "a", objects.GetOptions{})
 	noError(t, err)
 	defer r.Close()
 
 	noError(t, b.Delete(t.Context(), "a", objects.Condition{}))
-	sweepAsOwner(t, b)
-	wantBodies(t, b, 0)
+	buckettest.SweepAsOwner(t, b)
+	buckettest.WantBodies(t, b, 0)
 
-	if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, testkit.Noise("a", bodySize)) {
+	if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, testkit.Noise("a", buckettest.BodySize)) {
 		t.Errorf("got %d bytes and %v, want the whole version", len(got), err)
 	}
 }
 
 func testStoreKeepsADeletedBody(t *testing.T, database *mysqltest.Server) {
 	b := buckettest.New(t, database, func(b *bodies.Bucket) { b.Keep = 10 * time.Minute })
-	noError(t, putNoise(t.Context(), b.Store, "a", bodySize))
+	noError(t, buckettest.PutNoise(t.Context(), b.Store, "a", buckettest.BodySize))
 	noError(t, b.Delete(t.Context(), "a", objects.Condition{}))
 
-	sweepAsOwner(t, b)
-	wantBodies(t, b, 1)
+	buckettest.SweepAsOwner(t, b)
+	buckettest.WantBodies(t, b, 1)
 
 	age(t, b, 11*time.Minute)
-	sweepAsOwner(t, b)
-	wantBodies(t, b, 0)
+	buckettest.SweepAsOwner(t, b)
+	buckettest.WantBodies(t, b, 0)
 }
 
 // age makes all announced and dead versions older.
@@ -108,99 +108,99 @@ func age(t *testing.T, b *buckettest.Bucket, by time.Duration) {
 
 // The body is swept between the lookup of its row and its opening.
 func testReaderFollowsAReplacement(t *testing.T, database *mysqltest.Server) {
-	store := &hookedStore{}
-	b := buckettest.New(t, database, store.install)
-	noError(t, putNoise(t.Context(), b.Store, "a", bodySize))
+	store := &buckettest.HookedStore{}
+	b := buckettest.New(t, database, store.Install)
+	noError(t, buckettest.PutNoise(t.Context(), b.Store, "a", buckettest.BodySize))
 
-	store.open = func(_ bodies.Section, open func() (io.ReadCloser, error)) (io.ReadCloser, error) {
-		store.open = nil
-		noError(t, putNoise(t.Context(), b.Store, "a", bodySize-1))
-		sweepAsOwner(t, b)
+	store.OnOpen = func(_ bodies.Section, open func() (io.ReadCloser, error)) (io.ReadCloser, error) {
+		store.OnOpen = nil
+		noError(t, buckettest.PutNoise(t.Context(), b.Store, "a", buckettest.BodySize-1))
+		buckettest.SweepAsOwner(t, b)
 		return open()
 	}
-	wantNoise(t, b.Store, "a", bodySize-1)
+	buckettest.WantNoise(t, b.Store, "a", buckettest.BodySize-1)
 }
 
 func testSweepKeepsStraysAndUploads(t *testing.T, database *mysqltest.Server) {
-	store := &hookedStore{}
-	b := buckettest.New(t, database, store.install)
-	noError(t, b.Dir.Write(t.Context(), bodies.Name{1}, testkit.NoiseReader("stray", bodySize), bodySize))
+	store := &buckettest.HookedStore{}
+	b := buckettest.New(t, database, store.Install)
+	noError(t, b.Dir.Write(t.Context(), bodies.Name{1}, testkit.NoiseReader("stray", buckettest.BodySize), buckettest.BodySize))
 
-	store.write = func(write func() error) error {
+	store.OnWrite = func(write func() error) error {
 		err := write()
 		age(t, b, 14*time.Minute)
-		sweepAsOwner(t, b)
+		buckettest.SweepAsOwner(t, b)
 		return err
 	}
-	noError(t, putNoise(t.Context(), b.Store, "a", bodySize))
+	noError(t, buckettest.PutNoise(t.Context(), b.Store, "a", buckettest.BodySize))
 
-	sweepAsOwner(t, b)
-	wantBodies(t, b, 2)
-	wantNoise(t, b.Store, "a", bodySize)
+	buckettest.SweepAsOwner(t, b)
+	buckettest.WantBodies(t, b, 2)
+	buckettest.WantNoise(t, b.Store, "a", buckettest.BodySize)
 }
 
 func testUploadThatWasGivenUpIsRefused(t *testing.T, database *mysqltest.Server) {
-	store := &hookedStore{}
-	b := buckettest.New(t, database, store.install)
+	store := &buckettest.HookedStore{}
+	b := buckettest.New(t, database, store.Install)
 	giveUp := func() {
 		age(t, b, 16*time.Minute)
-		sweepAsOwner(t, b)
+		buckettest.SweepAsOwner(t, b)
 	}
 
 	for when, hook := range map[string]func(func() error) error{
 		"before the file exists": func(write func() error) error { giveUp(); return write() },
 		"after it is written":    func(write func() error) error { defer giveUp(); return write() },
 	} {
-		store.write = hook
-		wantErrorCode(t, when, putNoise(t.Context(), b.Store, "a", bodySize), wire.CodeConflict)
+		store.OnWrite = hook
+		buckettest.WantErrorCode(t, when, buckettest.PutNoise(t.Context(), b.Store, "a", buckettest.BodySize), wire.CodeConflict)
 
 		_, err := b.Stat(t.Context(), "a")
-		wantErrorCode(t, when, err, wire.CodeNotFound)
-		sweepAsOwner(t, b)
-		wantBodies(t, b, 0)
+		buckettest.WantErrorCode(t, when, err, wire.CodeNotFound)
+		buckettest.SweepAsOwner(t, b)
+		buckettest.WantBodies(t, b, 0)
 	}
 }
 
 // The store has the body, but its answer is lost.
 func testFailedWriteIsSwept(t *testing.T, database *mysqltest.Server) {
-	store := &hookedStore{}
-	b := buckettest.New(t, database, store.install)
-	noError(t, putNoise(t.Context(), b.Store, "a", bodySize))
+	store := &buckettest.HookedStore{}
+	b := buckettest.New(t, database, store.Install)
+	noError(t, buckettest.PutNoise(t.Context(), b.Store, "a", buckettest.BodySize))
 
-	store.write = func(write func() error) error { return errors.Join(write(), wire.ErrUnavailable) }
-	wantErrorCode(t, "put", putNoise(t.Context(), b.Store, "a", bodySize-1), wire.CodeUnavailable)
+	store.OnWrite = func(write func() error) error { return errors.Join(write(), wire.ErrUnavailable) }
+	buckettest.WantErrorCode(t, "put", buckettest.PutNoise(t.Context(), b.Store, "a", buckettest.BodySize-1), wire.CodeUnavailable)
 
-	sweepAsOwner(t, b)
-	wantBodies(t, b, 1)
-	wantNoise(t, b.Store, "a", bodySize)
+	buckettest.SweepAsOwner(t, b)
+	buckettest.WantBodies(t, b, 1)
+	buckettest.WantNoise(t, b.Store, "a", buckettest.BodySize)
 }
 
 func testMissingDiskIsNoDamage(t *testing.T, database *mysqltest.Server) {
 	b := buckettest.New(t, database)
-	noError(t, putNoise(t.Context(), b.Store, "kept", bodySize))
-	noError(t, putNoise(t.Context(), b.Store, "deleted", bodySize))
+	noError(t, buckettest.PutNoise(t.Context(), b.Store, "kept", buckettest.BodySize))
+	noError(t, buckettest.PutNoise(t.Context(), b.Store, "deleted", buckettest.BodySize))
 
 	away := filepath.Join(t.TempDir(), "away")
 	noError(t, os.Rename(b.Dir.Path(), away))
 	noError(t, os.Mkdir(b.Dir.Path(), 0o700))
 
-	_, _, err := b.ReadAll(t.Context(), "kept", bodySize)
-	wantErrorCode(t, "get", err, wire.CodeUnavailable)
-	wantErrorCode(t, "put", putNoise(t.Context(), b.Store, "new", bodySize), wire.CodeUnavailable)
+	_, _, err := b.ReadAll(t.Context(), "kept", buckettest.BodySize)
+	buckettest.WantErrorCode(t, "get", err, wire.CodeUnavailable)
+	buckettest.WantErrorCode(t, "put", buckettest.PutNoise(t.Context(), b.Store, "new", buckettest.BodySize), wire.CodeUnavailable)
 	noError(t, b.Delete(t.Context(), "deleted", objects.Condition{}))
 	_, err = b.Sweep(t.Context(), objects.SweepAges{})
-	wantErrorCode(t, "sweep", err, wire.CodeUnavailable)
+	buckettest.WantErrorCode(t, "sweep", err, wire.CodeUnavailable)
 
 	noError(t, os.Remove(b.Dir.Path())) // nothing was written there
 	noError(t, os.Rename(away, b.Dir.Path()))
-	sweepAsOwner(t, b)
-	wantBodies(t, b, 1)
-	wantNoise(t, b.Store, "kept", bodySize)
+	buckettest.SweepAsOwner(t, b)
+	buckettest.WantBodies(t, b, 1)
+	buckettest.WantNoise(t, b.Store, "kept", buckettest.BodySize)
 }
 
 func testDamageGivesNoWrongByte(t *testing.T, database *mysqltest.Server) {
 	b := buckettest.New(t, database)
-	noError(t, putNoise(t.Context(), b.Store, "other", bodySize))
+	noError(t, buckettest.PutNoise(t.Context(), b.Store, "other", buckettest.BodySize))
 	other, otherName := b.PathOf(t, "other"), b.NameOf(t, "other")
 
 	change := func(query string, args ...any) error {
@@ -211,7 +211,7 @@ func testDamageGivesNoWrongByte(t *testing.T, database *mysqltest.Server) {
 		"changed bit": func(path string, _ bodies.Name) error { buckettest.FlipBit(t, path); return nil },
 		"missing":     func(path string, _ bodies.Name) error { return os.Remove(path) },
 		"cut off": func(path string, _ bodies.Name) error {
-			return errors.Join(os.Chmod(path, 0o600), os.Truncate(path, bodySize-1))
+			return errors.Join(os.Chmod(path, 0o600), os.Truncate(path, buckettest.BodySize-1))
 		},
 		"no checksums": func(_ string, name bodies.Name) error {
 			return change("DELETE FROM framedb_chunks WHERE version = ?", name[:])
@@ -221,10 +221,10 @@ func testDamageGivesNoWrongByte(t *testing.T, database *mysqltest.Server) {
 			return errors.Join(os.Remove(path), os.Link(other, path), change(copySums, name[:], otherName[:]))
 		},
 	} {
-		noError(t, putNoise(t.Context(), b.Store, objects.Key(key), bodySize))
+		noError(t, buckettest.PutNoise(t.Context(), b.Store, objects.Key(key), buckettest.BodySize))
 		noError(t, damage(b.PathOf(t, key), b.NameOf(t, key)))
 
-		const from = bodySize/2 - 10
+		const from = buckettest.BodySize/2 - 10
 		var got []byte
 		r, err := b.Get(t.Context(), objects.Key(key), objects.GetOptions{Range: &objects.Range{Offset: from, Length: 20}})
 		if err == nil {
@@ -232,7 +232,7 @@ func testDamageGivesNoWrongByte(t *testing.T, database *mysqltest.Server) {
 			r.Close()
 		}
 
-		wantErrorCode(t, key, err, wire.CodeCorrupt)
+		buckettest.WantErrorCode(t, key, err, wire.CodeCorrupt)
 		if len(got) > 0 {
 			t.Errorf("%s: got %d bytes of a damaged block", key, len(got))
 		}
@@ -251,12 +251,12 @@ type replacedReader struct {
 }
 
 func testReadResumesAndRereads(t *testing.T, database *mysqltest.Server) {
-	store := &hookedStore{}
-	b := buckettest.New(t, database, store.install)
-	noError(t, putNoise(t.Context(), b.Store, "a", bodySize))
+	store := &buckettest.HookedStore{}
+	b := buckettest.New(t, database, store.Install)
+	noError(t, buckettest.PutNoise(t.Context(), b.Store, "a", buckettest.BodySize))
 
 	var doubts []bool
-	store.open = func(s bodies.Section, open func() (io.ReadCloser, error)) (io.ReadCloser, error) {
+	store.OnOpen = func(s bodies.Section, open func() (io.ReadCloser, error)) (io.ReadCloser, error) {
 		doubts = append(doubts, s.Doubt)
 		if len(doubts) == 2 {
 			return nil, waitableError()
@@ -272,32 +272,32 @@ func testReadResumesAndRereads(t *testing.T, database *mysqltest.Server) {
 		return body, err
 	}
 
-	wantNoise(t, b.Store, "a", bodySize)
+	buckettest.WantNoise(t, b.Store, "a", buckettest.BodySize)
 	if want := []bool{false, false, false, true}; !slices.Equal(doubts, want) {
 		t.Errorf("got opens with the doubts %v, want %v", doubts, want)
 	}
 }
 
 func testWriteWaitsOnlyBeforeItHasBegun(t *testing.T, database *mysqltest.Server) {
-	store := &hookedStore{}
-	b := buckettest.New(t, database, store.install)
+	store := &buckettest.HookedStore{}
+	b := buckettest.New(t, database, store.Install)
 
-	store.write = func(func() error) error {
-		store.write = nil
+	store.OnWrite = func(func() error) error {
+		store.OnWrite = nil
 		return waitableError()
 	}
-	noError(t, putNoise(t.Context(), b.Store, "a", bodySize))
+	noError(t, buckettest.PutNoise(t.Context(), b.Store, "a", buckettest.BodySize))
 
 	writes := 0
-	store.write = func(write func() error) error {
+	store.OnWrite = func(write func() error) error {
 		writes++
 		return errors.Join(write(), waitableError())
 	}
-	wantErrorCode(t, "put", putNoise(t.Context(), b.Store, "a", bodySize-1), wire.CodeUnavailable)
+	buckettest.WantErrorCode(t, "put", buckettest.PutNoise(t.Context(), b.Store, "a", buckettest.BodySize-1), wire.CodeUnavailable)
 	if writes != 1 {
 		t.Errorf("got %d writes of bytes that can be read only once, want 1", writes)
 	}
-	wantNoise(t, b.Store, "a", bodySize)
+	buckettest.WantNoise(t, b.Store, "a", buckettest.BodySize)
 }
 
 func testStampKeepsOtherBucketsOut(t *testing.T, database *mysqltest.Server) {
@@ -306,18 +306,18 @@ func testStampKeepsOtherBucketsOut(t *testing.T, database *mysqltest.Server) {
 	stranger := b.Config
 	stranger.Identity = "ffffffffffffffff"
 	_, err := buckettest.Open(t, b.DSN, stranger)
-	wantErrorCode(t, "the database of another bucket", err, wire.CodeConflict)
+	buckettest.WantErrorCode(t, "the database of another bucket", err, wire.CodeConflict)
 
 	grown := b.Config
 	grown.Creating = false
 	_, err = buckettest.Open(t, b.DSN, grown)
 	noError(t, err)
 	_, err = buckettest.Open(t, buckettest.NewDatabase(t, database), grown)
-	wantErrorCode(t, "an empty database in place of its own", err, wire.CodeUnavailable)
+	buckettest.WantErrorCode(t, "an empty database in place of its own", err, wire.CodeUnavailable)
 
-	noError(t, putNoise(t.Context(), b.Store, "a", 10))
+	noError(t, buckettest.PutNoise(t.Context(), b.Store, "a", 10))
 	_, err = b.DB.Exec("DROP TABLE framedb_bucket")
 	noError(t, err)
 	_, err = buckettest.Open(t, b.DSN, stranger)
-	wantErrorCode(t, "the database of a plain instance", err, wire.CodeConflict)
+	buckettest.WantErrorCode(t, "the database of a plain instance", err, wire.CodeConflict)
 }

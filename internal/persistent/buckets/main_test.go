@@ -4,13 +4,13 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/internal/test/testkit"
-	"github.com/framedb/framedb/internal/test/testkit/mysqltest"
 )
 
 func TestMain(m *testing.M) { testkit.RunAndCheckLeaks(m) }
 
-// startDatabase starts a MariaDB that does not sync, because no test here cuts its power.
-func startDatabase(t *testing.T) *mysqltest.Server {
+func noError(t testing.TB, err error) {
 	t.Helper()
-	return mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0")
+	if err != nil {
+		t.Fatal(err)
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/test/testkit/buckettest"
 )
 
 func TestObjectSizeDependsOnTheInstance(t *testing.T) {
@@ -20,7 +21,7 @@ func TestObjectSizeDependsOnTheInstance(t *testing.T) {
 	}{
 		"a cluster": {nil, objects.MaxSize, "use a bucket"},
 		"rows":      {&wire.PersistentInstance{}, objects.MaxSize, "use a bucket"},
-		"a bucket":  {rowOn("n1"), objects.MaxBucketSize, "split the file"},
+		"a bucket":  {buckettest.RowOn("n1"), objects.MaxBucketSize, "split the file"},
 	} {
 		if got := buckets.MaxObjectSize(c.instance); got != c.limit {
 			t.Errorf("%s: got the limit %d, want %d", name, got, c.limit)

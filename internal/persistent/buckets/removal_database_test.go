@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/internal/persistent/buckets"
 	"github.com/framedb/framedb/internal/persistent/sqlstore"
 	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/buckettest"
 )
 
 // startRefusingServer answers each connection with MySQL's error 1045. The servers of mysqltest have no
@@ -43,13 +44,13 @@ func startRefusingServer(t *testing.T) sqlstore.Server {
 func TestRemovalOwnsOnlyTheDatabaseOfItsIdentity(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
-	server := startDatabase(t)
+	server := buckettest.StartDatabase(t)
 
 	unstamped := newInStore(t, server, false)
 	empty := newInStore(t, server, false)
 	empty.ready()
 	filled := newInStore(t, server, false)
-	noError(t, putNoise(t.Context(), filled.ready(), "a", 10))
+	noError(t, buckettest.PutNoise(t.Context(), filled.ready(), "a", 10))
 	refusing := startRefusingServer(t)
 
 	own, other := filled.row.Bodies.Identity, "ffffffffffffffff"
@@ -86,7 +87,7 @@ func TestRemovalOwnsOnlyTheDatabaseOfItsIdentity(t *testing.T) {
 
 func TestRemovalOfAPlainInstanceKeepsAStampedDatabase(t *testing.T) {
 	t.Parallel()
-	server := startDatabase(t)
+	server := buckettest.StartDatabase(t)
 	unstamped, stamped := newInStore(t, server, false), newInStore(t, server, false)
 	stamped.ready()
 
@@ -101,7 +102,7 @@ func TestRemovalOfAPlainInstanceKeepsAStampedDatabase(t *testing.T) {
 
 func TestRemovalKeepsTheStoppedDatabaseOfBodiesThatItKeeps(t *testing.T) {
 	t.Parallel()
-	service, row := buckets.New(buckets.Config{Node: "n1", Dir: t.TempDir()}), rowOn("n1")
+	service, row := buckets.New(buckets.Config{Node: "n1", Dir: t.TempDir()}), buckettest.RowOn("n1")
 	row.Status = wire.StorageStatus{}
 
 	dir := service.Folders().Dir(row)

@@ -7,13 +7,14 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/buckettest"
 	"github.com/framedb/framedb/internal/test/testkit/s3test"
 )
 
 func TestStoreBucketIsRemovedAndCreatedAgain(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
-	database := startDatabase(t)
+	database := buckettest.StartDatabase(t)
 	const size = 140_000
 
 	run := func(name string, test func(*testing.T, *inStore, *objects.Store)) {
@@ -21,18 +22,18 @@ func TestStoreBucketIsRemovedAndCreatedAgain(t *testing.T) {
 			t.Parallel()
 			b := newInStore(t, database, true)
 			store := b.ready()
-			noError(t, putNoise(t.Context(), store, "a", size))
+			noError(t, buckettest.PutNoise(t.Context(), store, "a", size))
 			test(t, b, store)
 		})
 	}
 	wantWhole := func(t *testing.T, b *inStore) {
 		t.Helper()
 		b.row.Status = wire.StorageStatus{}
-		wantNoise(t, b.ready(), "a", size)
+		buckettest.WantNoise(t, b.ready(), "a", size)
 	}
 
 	run("a removal goes on across rounds and failures", func(t *testing.T, b *inStore, store *objects.Store) {
-		noError(t, putNoise(t.Context(), store, "a", size))
+		noError(t, buckettest.PutNoise(t.Context(), store, "a", size))
 		_, err := store.Sweep(t.Context(), objects.DefaultSweepAges())
 		noError(t, err)
 		if got := b.keys(); len(got) != 3 {
@@ -44,8 +45,8 @@ func TestStoreBucketIsRemovedAndCreatedAgain(t *testing.T) {
 		_, err = b.DB.Exec("CREATE TABLE other (n INT PRIMARY KEY)")
 		noError(t, err)
 
-		wantWords(t, b.service.RemoveOneBatch(t.Context(), &b.row, b.database), wire.CodeUnavailable, "are being deleted")
-		wantWords(t, b.prepare(), wire.CodeConflict, "has begun to delete")
+		buckettest.WantWords(t, b.service.RemoveOneBatch(t.Context(), &b.row, b.database), wire.CodeUnavailable, "are being deleted")
+		buckettest.WantWords(t, b.prepare(), wire.CodeConflict, "has begun to delete")
 
 		b.proxy.Fail(func(w http.ResponseWriter, r *http.Request) bool {
 			if r.Method == http.MethodDelete {
@@ -53,7 +54,7 @@ func TestStoreBucketIsRemovedAndCreatedAgain(t *testing.T) {
 			}
 			return r.Method == http.MethodDelete
 		})
-		wantWords(t, b.remove(), wire.CodeUnavailable, "--keep-data")
+		buckettest.WantWords(t, b.remove(), wire.CodeUnavailable, "--keep-data")
 
 		b.proxy.Fail(nil)
 		noError(t, b.remove())
@@ -65,7 +66,7 @@ func TestStoreBucketIsRemovedAndCreatedAgain(t *testing.T) {
 
 	run("the data of a stuck removal is kept whole", func(t *testing.T, b *inStore, _ *objects.Store) {
 		b.s3.Kill()
-		wantWords(t, b.remove(), wire.CodeUnavailable, "--keep-data")
+		buckettest.WantWords(t, b.remove(), wire.CodeUnavailable, "--keep-data")
 
 		b.s3.Restart()
 		b.row.Status.KeepData = true
@@ -77,7 +78,7 @@ func TestStoreBucketIsRemovedAndCreatedAgain(t *testing.T) {
 		own := b.row
 		for id, identity := range map[wire.FrameDBID]string{"corpus": "ffffffffffffffff", "other": own.Bodies.Identity} {
 			b.row.ID, b.row.Bodies, b.row.Status = id, &wire.Bodies{Store: "ceph", Identity: identity}, wire.StorageStatus{}
-			wantWords(t, b.prepare(), wire.CodeConflict, "--identity")
+			buckettest.WantWords(t, b.prepare(), wire.CodeConflict, "--identity")
 			noError(t, b.remove())
 		}
 
@@ -88,10 +89,10 @@ func TestStoreBucketIsRemovedAndCreatedAgain(t *testing.T) {
 	run("it needs its store", func(t *testing.T, b *inStore, _ *objects.Store) {
 		marker := b.s3.Read(s3Bucket, storeMarker)
 		b.s3.Remove(s3Bucket, storeMarker)
-		wantWords(t, b.remove(), wire.CodeUnavailable, "not in store ceph")
+		buckettest.WantWords(t, b.remove(), wire.CodeUnavailable, "not in store ceph")
 
 		b.row.Status = wire.StorageStatus{}
-		wantWords(t, b.prepare(), wire.CodeUnavailable, "not in store ceph")
+		buckettest.WantWords(t, b.prepare(), wire.CodeUnavailable, "not in store ceph")
 
 		b.s3.Write(s3Bucket, storeMarker, marker)
 		noError(t, b.remove()) // it has not been ready
@@ -101,10 +102,10 @@ func TestStoreBucketIsRemovedAndCreatedAgain(t *testing.T) {
 	run("it needs its database", func(t *testing.T, b *inStore, _ *objects.Store) {
 		own := *b
 		b.useNewDatabase(database)
-		wantWords(t, b.remove(), wire.CodeUnavailable, "its database is lost")
+		buckettest.WantWords(t, b.remove(), wire.CodeUnavailable, "its database is lost")
 
 		b.row.Status = wire.StorageStatus{}
-		wantWords(t, b.prepare(), wire.CodeConflict, "does not know them")
+		buckettest.WantWords(t, b.prepare(), wire.CodeConflict, "does not know them")
 		noError(t, b.remove())
 		wantWhole(t, &own)
 	})
@@ -119,7 +120,7 @@ func TestStoreBucketIsRemovedAndCreatedAgain(t *testing.T) {
 
 		noError(t, b.remove())
 		noError(t, b.remove())
-		wantErrorCode(t, "the folder", b.service.Folders().Dir(&b.row).Probe(), wire.CodeUnavailable)
+		buckettest.WantErrorCode(t, "the folder", b.service.Folders().Dir(&b.row).Probe(), wire.CodeUnavailable)
 		if got := b.count("SELECT COUNT(*) FROM information_schema.schemata WHERE schema_name LIKE 'framedb_corpus%'"); got != 0 {
 			t.Errorf("got %d databases, want none", got)
 		}

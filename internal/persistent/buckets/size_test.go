@@ -21,7 +21,7 @@ import (
 func TestSizeOfABucket(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
-	database := startDatabase(t)
+	database := buckettest.StartDatabase(t)
 
 	for name, test := range map[string]func(*testing.T, *mysqltest.Server){
 		"UsageIsExact":              testUsageIsExact,
@@ -35,8 +35,6 @@ func TestSizeOfABucket(t *testing.T) {
 		})
 	}
 }
-
-func limitTo(bytes int64) func(*bodies.Bucket) { return func(b *bodies.Bucket) { b.Limit = bytes } }
 
 func testUsageIsExact(t *testing.T, database *mysqltest.Server) {
 	b := buckettest.New(t, database)
@@ -65,7 +63,7 @@ func testUsageIsExact(t *testing.T, database *mysqltest.Server) {
 	writers.Wait()
 
 	testkit.Eventually(t, func() error { // until the last objects have expired
-		sweepAsOwner(t, b)
+		buckettest.SweepAsOwner(t, b)
 		used, err := b.Backend.Usage(t.Context())
 		noError(t, err)
 		page, err := b.List(t.Context(), objects.ListOptions{})
@@ -88,22 +86,22 @@ func testLimitHoldsForRivals(t *testing.T, database *mysqltest.Server) {
 
 	var written sync.WaitGroup
 	written.Add(rivals)
-	store := &hookedStore{write: func(write func() error) error {
+	store := &buckettest.HookedStore{OnWrite: func(write func() error) error {
 		err := write()
 		written.Done()
 		written.Wait()
 		return err
 	}}
-	b := buckettest.New(t, database, store.install, limitTo(fit*bodySize))
+	b := buckettest.New(t, database, store.Install, buckettest.LimitTo(fit*buckettest.BodySize))
 
 	var stored atomic.Int64
 	var puts sync.WaitGroup
 	for rival := range rivals {
 		puts.Go(func() {
-			if err := putNoise(t.Context(), b.Store, objects.Key(fmt.Sprint(rival)), bodySize); err == nil {
+			if err := buckettest.PutNoise(t.Context(), b.Store, objects.Key(fmt.Sprint(rival)), buckettest.BodySize); err == nil {
 				stored.Add(1)
 			} else {
-				wantErrorCode(t, "put", err, wire.CodeDiskFull)
+				buckettest.WantErrorCode(t, "put", err, wire.CodeDiskFull)
 			}
 		})
 	}
@@ -112,39 +110,39 @@ func testLimitHoldsForRivals(t *testing.T, database *mysqltest.Server) {
 	if stored.Load() != fit {
 		t.Errorf("got %d objects, want %d", stored.Load(), fit)
 	}
-	sweepAsOwner(t, b)
-	wantBodies(t, b, fit)
+	buckettest.SweepAsOwner(t, b)
+	buckettest.WantBodies(t, b, fit)
 }
 
 func testFullBucketRefusesEarly(t *testing.T, database *mysqltest.Server) {
-	b := buckettest.New(t, database, limitTo(bodySize))
-	noError(t, putNoise(t.Context(), b.Store, "a", bodySize))
-	wantErrorCode(t, "one more byte", putNoise(t.Context(), b.Store, "b", 1), wire.CodeDiskFull)
+	b := buckettest.New(t, database, buckettest.LimitTo(buckettest.BodySize))
+	noError(t, buckettest.PutNoise(t.Context(), b.Store, "a", buckettest.BodySize))
+	buckettest.WantErrorCode(t, "one more byte", buckettest.PutNoise(t.Context(), b.Store, "b", 1), wire.CodeDiskFull)
 
 	const offered = 100 << 20
 	for what, size := range map[string]*int64{"announced": new(int64(offered)), "streamed": nil} {
 		source := &io.LimitedReader{R: testkit.NoiseReader("b", offered), N: offered}
 		_, err := b.Put(t.Context(), "b", source, objects.PutOptions{Size: size})
 
-		wantErrorCode(t, what, err, wire.CodeDiskFull)
-		if read := offered - source.N; read > bodySize || (size != nil && read > 0) {
+		buckettest.WantErrorCode(t, what, err, wire.CodeDiskFull)
+		if read := offered - source.N; read > buckettest.BodySize || (size != nil && read > 0) {
 			t.Errorf("%s: got %d bytes read before the refusal", what, read)
 		}
 	}
 
-	noError(t, putNoise(t.Context(), b.Store, "a", bodySize)) // a replacement needs no room of its own
+	noError(t, buckettest.PutNoise(t.Context(), b.Store, "a", buckettest.BodySize)) // a replacement needs no room of its own
 	noError(t, b.Delete(t.Context(), "a", objects.Condition{}))
-	noError(t, putNoise(t.Context(), b.Store, "b", bodySize))
+	noError(t, buckettest.PutNoise(t.Context(), b.Store, "b", buckettest.BodySize))
 }
 
 func testPartsOfAnUploadCountApart(t *testing.T, database *mysqltest.Server) {
-	b := buckettest.New(t, database, limitTo(2*bodySize))
+	b := buckettest.New(t, database, buckettest.LimitTo(2*buckettest.BodySize))
 	parts := b.Store.Hidden()
 
-	noError(t, putNoise(t.Context(), b.Store, "a", bodySize))
-	noError(t, putNoise(t.Context(), parts, "part-1", bodySize))
-	wantErrorCode(t, "a part beyond the size", putNoise(t.Context(), parts, "part-2", bodySize), wire.CodeDiskFull)
-	noError(t, putNoise(t.Context(), b.Store, "completed", bodySize))
+	noError(t, buckettest.PutNoise(t.Context(), b.Store, "a", buckettest.BodySize))
+	noError(t, buckettest.PutNoise(t.Context(), parts, "part-1", buckettest.BodySize))
+	buckettest.WantErrorCode(t, "a part beyond the size", buckettest.PutNoise(t.Context(), parts, "part-2", buckettest.BodySize), wire.CodeDiskFull)
+	noError(t, buckettest.PutNoise(t.Context(), b.Store, "completed", buckettest.BodySize))
 }
 
 func TestDirLeavesTheMinimumFree(t *testing.T) {
@@ -154,9 +152,9 @@ func TestDirLeavesTheMinimumFree(t *testing.T) {
 	dir := buckets.New(buckets.Config{Node: "n1", Dir: t.TempDir(), DiskLimit: func() (int64, string) { return 1 << 60, "" }}).Folders().Dir(row)
 	noError(t, dir.Create())
 
-	for _, size := range []int64{bodySize, -1} {
-		err := dir.Write(t.Context(), bodies.Name{1}, testkit.NoiseReader("a", bodySize), size)
-		wantErrorCode(t, fmt.Sprint("size ", size), err, wire.CodeDiskFull)
+	for _, size := range []int64{buckettest.BodySize, -1} {
+		err := dir.Write(t.Context(), bodies.Name{1}, testkit.NoiseReader("a", buckettest.BodySize), size)
+		buckettest.WantErrorCode(t, fmt.Sprint("size ", size), err, wire.CodeDiskFull)
 	}
 	if files := buckettest.Bodies(t, dir.Path()); len(files) > 0 {
 		t.Errorf("got the files %v, want none", files)

@@ -10,9 +10,11 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/persistent/bodies"
+	"github.com/framedb/framedb/internal/persistent/buckets"
 	"github.com/framedb/framedb/internal/persistent/buckets/checks"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/internal/test/testkit/buckettest"
+	"github.com/framedb/framedb/internal/test/testkit/storetest"
 )
 
 const (
@@ -29,7 +31,7 @@ type busyBucket struct {
 
 func TestVersionsAreAnnouncedAhead(t *testing.T) {
 	t.Parallel()
-	server := startDatabase(t)
+	server := buckettest.StartDatabase(t)
 
 	for name, test := range map[string]func(busyBucket){
 		"in growing batches":       testSparesGrow,
@@ -163,4 +165,23 @@ func testAgedSpareIsNotTaken(b busyBucket) {
 
 	b.put("c")
 	b.wantAnnounced(2)
+}
+
+func TestVersionsAreAnnouncedAheadOnEachNode(t *testing.T) {
+	t.Parallel()
+	raft := storetest.New()
+	service := buckets.New(buckets.Config{Node: "n1", Dir: t.TempDir(), View: raft.View})
+	defer service.Close()
+
+	own, err := service.Bucket(buckettest.RowOn("n1"))
+	noError(t, err)
+	distant, err := service.Bucket(buckettest.RowOn("n2"))
+	noError(t, err)
+	if own.Recorded == nil {
+		t.Error("got no Recorded on the bucket's node, want one for its sweep")
+	}
+
+	if own.SpareLife() <= 0 || distant.SpareLife() <= 0 {
+		t.Errorf("got the lives %v and %v, want spares on both nodes", own.SpareLife(), distant.SpareLife())
+	}
 }

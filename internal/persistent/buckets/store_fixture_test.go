@@ -150,10 +150,3 @@ func (b *inStore) Hidden(t testing.TB) int {
 	strays := len(b.keys()) - 1 - b.count("SELECT COUNT(DISTINCT version) FROM framedb_chunks")
 	return b.SQL.Hidden(t) + max(strays, 0)
 }
-
-func wantWords(t testing.TB, err error, code wire.Code, words string) {
-	t.Helper()
-	if wire.CodeOf(err) != code || !strings.Contains(fmt.Sprint(err), words) {
-		t.Errorf("got %v, want the code %q and the words %q", err, code, words)
-	}
-}

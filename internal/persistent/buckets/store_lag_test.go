@@ -21,7 +21,7 @@ import (
 func TestStoreThatLagsDamagesNothing(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
-	b := newInStore(t, startDatabase(t), true)
+	b := newInStore(t, buckettest.StartDatabase(t), true)
 	b.proxy.Fail(s3test.Lag(func(string) bool { return true }))
 	ctx, data := t.Context(), testkit.Noise("a", bodies.MaxInline+1)
 
@@ -46,7 +46,7 @@ func TestStoreThatLagsDamagesNothing(t *testing.T) {
 
 	impatient := b.ready(func(bucket *bodies.Bucket) { bucket.Lag = lag.NewWaiter(50 * time.Millisecond) })
 	_, _, err = impatient.ReadAll(ctx, "a", int64(len(data)))
-	wantWords(t, err, wire.CodeCorrupt, "is missing in store ceph")
+	buckettest.WantWords(t, err, wire.CodeCorrupt, "is missing in store ceph")
 	if marks := b.count("SELECT COUNT(*) FROM framedb_damage"); marks != 1 {
 		t.Errorf("got %d marks after a lasting absence, want one", marks)
 	}
@@ -54,19 +54,19 @@ func TestStoreThatLagsDamagesNothing(t *testing.T) {
 
 func TestStoreThatOutlastsADeadlineGivesATimeout(t *testing.T) {
 	t.Parallel()
-	hooks := &hookedStore{}
-	b := buckettest.New(t, startDatabase(t), hooks.install)
-	noError(t, putNoise(t.Context(), b.Store, "a", bodySize))
+	hooks := &buckettest.HookedStore{}
+	b := buckettest.New(t, buckettest.StartDatabase(t), hooks.Install)
+	noError(t, buckettest.PutNoise(t.Context(), b.Store, "a", buckettest.BodySize))
 
 	brief, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
-	hooks.open = func(bodies.Section, func() (io.ReadCloser, error)) (io.ReadCloser, error) {
+	hooks.OnOpen = func(bodies.Section, func() (io.ReadCloser, error)) (io.ReadCloser, error) {
 		<-brief.Done()
 		return nil, brief.Err()
 	}
 
-	_, _, err := b.ReadAll(brief, "a", bodySize)
-	wantErrorCode(t, "a read past its deadline", err, wire.CodeTimeout)
+	_, _, err := b.ReadAll(brief, "a", buckettest.BodySize)
+	buckettest.WantErrorCode(t, "a read past its deadline", err, wire.CodeTimeout)
 }
 
 func TestStoreIsRefusedIfItHidesThatAKeyIsMissing(t *testing.T) {
@@ -83,7 +83,7 @@ func TestStoreIsRefusedIfItHidesThatAKeyIsMissing(t *testing.T) {
 		return isDenied
 	})
 
-	wantWords(t, b.service.Stores().Check(t.Context(), "ceph"), wire.CodeInvalidArgument, "s3:ListBucket")
+	buckettest.WantWords(t, b.service.Stores().Check(t.Context(), "ceph"), wire.CodeInvalidArgument, "s3:ListBucket")
 	if got := b.keys(); len(got) != 0 {
 		t.Errorf("got the keys %v, want none", got)
 	}

@@ -19,15 +19,16 @@ import (
 	"github.com/framedb/framedb/internal/persistent/bodies"
 	"github.com/framedb/framedb/internal/persistent/s3client"
 	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/buckettest"
 	"github.com/framedb/framedb/internal/test/testkit/objecttest"
 	"github.com/framedb/framedb/internal/test/testkit/s3test"
 )
 
 func TestStoreBucketPassesStoreSuite(t *testing.T) {
 	testkit.Slow(t)
-	database := startDatabase(t)
+	database := buckettest.StartDatabase(t)
 
-	suite := suiteOf(func(t testing.TB) (*objects.Store, objecttest.RawAccess) {
+	suite := buckettest.SuiteOf(func(t testing.TB) (*objects.Store, objecttest.RawAccess) {
 		b := newInStore(t, database, false)
 		return b.ready(), b
 	})
@@ -61,7 +62,7 @@ func TestStoreTellsAMissingBodyFromAMissingStore(t *testing.T) {
 
 	for _, section := range sections {
 		_, err := store.Open(ctx, section)
-		wantWords(t, err, wire.CodeCorrupt, "store ceph")
+		buckettest.WantWords(t, err, wire.CodeCorrupt, "store ceph")
 	}
 
 	for _, change := range []func(){
@@ -71,10 +72,10 @@ func TestStoreTellsAMissingBodyFromAMissingStore(t *testing.T) {
 		change()
 		for _, section := range sections {
 			_, err := store.Open(ctx, section)
-			wantWords(t, err, wire.CodeUnavailable, "not in store ceph")
+			buckettest.WantWords(t, err, wire.CodeUnavailable, "not in store ceph")
 		}
-		wantWords(t, store.Write(ctx, bodies.Name{3}, strings.NewReader("x"), 1), wire.CodeUnavailable, "not in store ceph")
-		wantWords(t, store.Remove(ctx, []bodies.Name{{1}}), wire.CodeUnavailable, "not in store ceph")
+		buckettest.WantWords(t, store.Write(ctx, bodies.Name{3}, strings.NewReader("x"), 1), wire.CodeUnavailable, "not in store ceph")
+		buckettest.WantWords(t, store.Remove(ctx, []bodies.Name{{1}}), wire.CodeUnavailable, "not in store ceph")
 	}
 
 	if got := b.keys(); len(got) != 1 {
@@ -124,7 +125,7 @@ func TestStoreFaultsAreUnavailable(t *testing.T) {
 			})
 
 			_, err := readSection(ctx, store, bodies.Section{Name: bodies.Name{1}, Size: 6, Offset: 2, Length: 2})
-			wantWords(t, err, wire.CodeUnavailable, "store ceph")
+			buckettest.WantWords(t, err, wire.CodeUnavailable, "store ceph")
 			if err := store.Write(ctx, bodies.Name{2}, strings.NewReader("x"), 1); !errors.Is(err, wire.ErrUnavailable) && !errors.Is(err, context.Canceled) {
 				t.Errorf("write: got %v, want a failure", err)
 			}
@@ -149,7 +150,7 @@ func TestStoreThatHangsIsUnavailable(t *testing.T) {
 
 	_, openErr := store.Open(ctx, bodies.Section{Size: 1, Length: 1})
 	for _, err := range []error{openErr, store.Write(ctx, bodies.Name{}, strings.NewReader("x"), 1), store.Remove(ctx, []bodies.Name{{}})} {
-		wantWords(t, err, wire.CodeUnavailable, "has not answered")
+		buckettest.WantWords(t, err, wire.CodeUnavailable, "has not answered")
 	}
 }
 
@@ -206,18 +207,18 @@ func TestStoreIsCheckedAndProbed(t *testing.T) {
 	ctx := t.Context()
 
 	noError(t, b.service.Stores().Check(ctx, "ceph"))
-	wantWords(t, b.service.Stores().Check(ctx, "nope"), wire.CodeInvalidArgument, "it has absent, ceph")
-	wantWords(t, b.service.Stores().Check(ctx, "absent"), wire.CodeInvalidArgument, "create it first")
+	buckettest.WantWords(t, b.service.Stores().Check(ctx, "nope"), wire.CodeInvalidArgument, "it has absent, ceph")
+	buckettest.WantWords(t, b.service.Stores().Check(ctx, "absent"), wire.CodeInvalidArgument, "create it first")
 	if got := b.keys(); len(got) != 0 {
 		t.Errorf("got the keys %v, want none", got)
 	}
 
 	b.bare()
 	b.s3.Kill()
-	wantWords(t, b.service.ProbeBucket(ctx, &b.row), wire.CodeUnavailable, "store ceph")
+	buckettest.WantWords(t, b.service.ProbeBucket(ctx, &b.row), wire.CodeUnavailable, "store ceph")
 
 	b.row.Bodies.Store = "nope"
 	_, err := b.service.Bucket(&b.row)
-	wantWords(t, err, wire.CodeUnavailable, `node n1 has no store "nope"`)
-	wantWords(t, b.service.ProbeBucket(ctx, &b.row), wire.CodeUnavailable, `node n1 has no store "nope"`)
+	buckettest.WantWords(t, err, wire.CodeUnavailable, `node n1 has no store "nope"`)
+	buckettest.WantWords(t, b.service.ProbeBucket(ctx, &b.row), wire.CodeUnavailable, `node n1 has no store "nope"`)
 }

@@ -9,13 +9,14 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/persistent/bodies"
 	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/buckettest"
 	"github.com/framedb/framedb/internal/test/testkit/s3test"
 )
 
 func TestBodyThatCannotBeDeletedHoldsUpNoOther(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
-	b := newInStore(t, startDatabase(t), true)
+	b := newInStore(t, buckettest.StartDatabase(t), true)
 	store := b.ready()
 
 	b.announce(8)
@@ -38,8 +39,8 @@ func TestBodyThatCannotBeDeletedHoldsUpNoOther(t *testing.T) {
 	noError(t, err)
 	wantOnlyTheLocked()
 
-	noError(t, putNoise(t.Context(), store, "a", bodies.MaxInline+1))
-	wantWords(t, b.remove(), wire.CodeUnavailable, locked)
+	noError(t, buckettest.PutNoise(t.Context(), store, "a", bodies.MaxInline+1))
+	buckettest.WantWords(t, b.remove(), wire.CodeUnavailable, locked)
 	wantOnlyTheLocked()
 
 	b.proxy.Fail(nil)

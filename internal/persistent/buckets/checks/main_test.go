@@ -1,4 +1,4 @@
-package checks
+package checks_test
 
 import (
 	"testing"
@@ -7,3 +7,10 @@ import (
 )
 
 func TestMain(m *testing.M) { testkit.RunAndCheckLeaks(m) }
+
+func noError(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

@@ -113,8 +113,3 @@ func (d *Dir) List(directory *os.File) (entries []FolderEntry, err error) {
 	}
 	return entries, d.Probe()
 }
-
-// IsMovingOn reports whether a bucket moves to or from a node. p may be nil.
-func IsMovingOn(p *wire.PersistentInstance, node wire.NodeName) bool {
-	return p != nil && p.Move != nil && p.Status.Phase != wire.PhaseRemoving && (p.Move.From == node || p.Move.To == node)
-}

@@ -18,8 +18,8 @@ import (
 const (
 	// syncDelay is how long a record waits for others that share its sync. The manual promises 5 s.
 	syncDelay = time.Second
-	// MaxUnsynced is how many records of a folder may wait. The put that reaches it waits for their sync.
-	MaxUnsynced = 1024
+	// maxUnsynced is how many records of a folder may wait. The put that reaches it waits for their sync.
+	maxUnsynced = 1024
 	// parallelSyncs is how many records are open at a time.
 	parallelSyncs = 32
 )
@@ -46,7 +46,7 @@ func (u *unsynced) add(dir *Dir, name bodies.Name) {
 		u.timer = time.AfterFunc(u.delay, u.sync)
 	}
 	u.names, u.dir = append(u.names, name), dir
-	isFull := len(u.names) >= MaxUnsynced
+	isFull := len(u.names) >= maxUnsynced
 	u.mu.Unlock()
 
 	if isFull {
@@ -78,16 +78,6 @@ func (u *unsynced) sync() {
 	if u.isMended.Load() {
 		dir.markSynced(start)
 	}
-}
-
-// HoldSyncs lets the folder's later records wait until something asks for their sync. It is for tests.
-func (d *Dir) HoldSyncs() { d.unsynced.delay = time.Hour }
-
-// Unsynced returns the number of records that wait for their sync.
-func (d *Dir) Unsynced() int {
-	d.unsynced.mu.Lock()
-	defer d.unsynced.mu.Unlock()
-	return len(d.unsynced.names)
 }
 
 // unsyncedOf returns the waiting records of a folder.

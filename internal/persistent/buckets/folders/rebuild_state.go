@@ -23,11 +23,6 @@ type rebuildState struct {
 	wire.BucketRebuild
 }
 
-// IsBeingRebuilt reports whether a bucket is between the request for its rebuild and its first ready status.
-func IsBeingRebuilt(p *wire.PersistentInstance) bool {
-	return p.Status.Adoption == wire.AdoptionRebuild || p.Status.Adoption == wire.AdoptionRebuilding
-}
-
 // readRebuild returns the zero value if the file cannot be read, which only repeats work.
 func (d *Dir) readRebuild() (state rebuildState) {
 	text, err := os.ReadFile(filepath.Join(d.path, rebuildFile))

@@ -3,7 +3,6 @@
 package folders
 
 import (
-	"fmt"
 	"log/slog"
 	"path/filepath"
 	"sync"
@@ -12,7 +11,6 @@ import (
 	"github.com/framedb/framedb/internal/lib/buffers"
 	"github.com/framedb/framedb/internal/lib/hang"
 	"github.com/framedb/framedb/internal/persistent/bodies"
-	"github.com/framedb/framedb/internal/persistent/copies"
 	"github.com/framedb/framedb/internal/persistent/objectcache"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -73,27 +71,4 @@ func (s *Service) Dir(p *wire.PersistentInstance) *Dir {
 		folderSyncs: &s.folderSyncs, incoming: &s.incoming, isMember: p.HasFilesOnMembers(),
 		unsynced: s.unsyncedOf(path), catalogs: s.cfg.Catalogs,
 	}
-}
-
-// HasFilesOn reports whether a node keeps the bodies of a bucket, alone or as one of three members.
-func HasFilesOn(p *wire.PersistentInstance, node wire.NodeName) bool {
-	if p.HasFilesOnMembers() {
-		_, isMember := copies.MemberOn(p, node)
-		return isMember
-	}
-	return p.Bodies != nil && p.Bodies.Node == node
-}
-
-// IsNew reports whether a bucket has never been ready. Only then may its folder and its stamp be
-// created. Later, an empty one would hide that data was lost.
-func IsNew(p *wire.PersistentInstance) bool { return p.Status.ObservedGeneration == 0 }
-
-// NameOf returns the name of a bucket's folder.
-func NameOf(p *wire.PersistentInstance) string {
-	return fmt.Sprintf("%s.%s", p.ID, p.Bodies.Identity)
-}
-
-// MarkerOf returns the content of a bucket's MarkerFile.
-func MarkerOf(p *wire.PersistentInstance) string {
-	return fmt.Sprintf("%s %s\n", p.ID, p.Bodies.Identity)
 }

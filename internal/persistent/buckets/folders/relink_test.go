@@ -1,4 +1,4 @@
-package buckets_test
+package folders_test
 
 import (
 	"context"
@@ -38,7 +38,7 @@ func (h *hookedLinker) Link(ctx context.Context, from, to bodies.Name) error {
 func TestRelinkChangesOnlyTheMetadata(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
-	server := startDatabase(t)
+	server := buckettest.StartDatabase(t)
 
 	for name, test := range map[string]func(relinking){
 		"the file stays":            testRelinkKeepsTheFile,
@@ -49,10 +49,10 @@ func TestRelinkChangesOnlyTheMetadata(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := relinking{linker: &hookedLinker{}}
-			b := buckettest.New(t, server, r.linker.install, limitTo(bodySize+1)) // it has no room for a copy
+			b := buckettest.New(t, server, r.linker.install, buckettest.LimitTo(buckettest.BodySize+1)) // it has no room for a copy
 			r.recorded = recorded{checked: checked{T: t, Bucket: b}, server: server}
 
-			r.put(bodySize, "a")
+			r.put(buckettest.BodySize, "a")
 			r.first = r.entries()[0]
 			test(r)
 		})
@@ -73,11 +73,11 @@ func (r relinking) file() os.FileInfo {
 // wantOneBody checks what is left after a sweep.
 func (r relinking) wantOneBody(size int64) {
 	r.Helper()
-	sweepAsOwner(r, r.Bucket)
+	buckettest.SweepAsOwner(r, r.Bucket)
 
-	wantBodies(r, r.Bucket, 1)
+	buckettest.WantBodies(r, r.Bucket, 1)
 	r.wantRecords("a")
-	wantNoise(r, r.Store, "a", size)
+	buckettest.WantNoise(r, r.Store, "a", size)
 	if report := r.check(); report.Err() != nil || report.Correction != 0 || report.Strays != 0 {
 		r.Errorf("got %+v, want nothing to correct", report)
 	}
@@ -88,13 +88,13 @@ func testRelinkKeepsTheFile(r relinking) {
 	info, err := r.relink(objects.PutOptions{ContentType: "video/mp4", User: map[string]string{"site": "gate"}})
 	r.must(err)
 
-	if info.Sum != r.first.Sum || info.Size != bodySize || info.ContentType != "video/mp4" || info.User["site"] != "gate" {
+	if info.Sum != r.first.Sum || info.Size != buckettest.BodySize || info.ContentType != "video/mp4" || info.User["site"] != "gate" {
 		r.Errorf("got %+v, want the same bytes with the new metadata", info)
 	}
 	if !os.SameFile(before, r.file()) || r.NameOf(r, "a") == r.first.Name {
 		r.Error("got another file or the same version, want the same file under a new name")
 	}
-	r.wantOneBody(bodySize)
+	r.wantOneBody(buckettest.BodySize)
 
 	r.writeRecords(0)
 	rebuilt, _ := r.rebuild()
@@ -105,7 +105,7 @@ func testRelinkFindsDamage(r relinking) {
 	r.Damage(r, "a")
 
 	_, err := r.relink(objects.PutOptions{})
-	wantErrorCode(r, "a damaged body", err, wire.CodeCorrupt)
+	buckettest.WantErrorCode(r, "a damaged body", err, wire.CodeCorrupt)
 	if got := r.entries()[0]; got.Name != r.first.Name || !got.Damaged {
 		r.Errorf("got %+v, want the first version, marked as damaged", got)
 	}
@@ -113,9 +113,9 @@ func testRelinkFindsDamage(r relinking) {
 
 func testFailedRelinkChangesNothing(r relinking) {
 	_, err := r.relink(objects.PutOptions{Condition: objects.Condition{IfAbsent: true}})
-	wantErrorCode(r, "a condition that fails", err, wire.CodePrecondition)
+	buckettest.WantErrorCode(r, "a condition that fails", err, wire.CodePrecondition)
 	_, err = r.relink(objects.PutOptions{ContentType: "a\x01b"})
-	wantErrorCode(r, "an invalid type", err, wire.CodeInvalidArgument)
+	buckettest.WantErrorCode(r, "an invalid type", err, wire.CodeInvalidArgument)
 
 	r.linker.after = func() error { return errors.New("the answer is lost") }
 	if _, err := r.relink(objects.PutOptions{}); !errors.Is(err, bodies.ErrNotRelinked) {
@@ -123,16 +123,16 @@ func testFailedRelinkChangesNothing(r relinking) {
 	}
 
 	r.wantEntries([]bodies.Entry{r.first})
-	r.wantOneBody(bodySize)
+	r.wantOneBody(buckettest.BodySize)
 }
 
 func testRelinkYieldsToAPut(r relinking) {
-	r.linker.after = func() error { return putNoise(r.Context(), r.Store, "a", bodySize-1) }
+	r.linker.after = func() error { return buckettest.PutNoise(r.Context(), r.Store, "a", buckettest.BodySize-1) }
 
 	for _, when := range []string{"before the commit", "before the verification"} {
 		if _, err := r.relink(objects.PutOptions{}); !errors.Is(err, bodies.ErrNotRelinked) {
 			r.Errorf("a put %s: got %v, want ErrNotRelinked", when, err)
 		}
 	}
-	r.wantOneBody(bodySize - 1)
+	r.wantOneBody(buckettest.BodySize - 1)
 }

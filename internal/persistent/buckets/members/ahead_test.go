@@ -1,34 +1,12 @@
-package buckets_test
+package members_test
 
 import (
 	"bytes"
 	"io"
-	"testing"
 	"time"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/internal/persistent/buckets"
-	"github.com/framedb/framedb/internal/test/testkit/storetest"
 )
-
-func TestVersionsAreAnnouncedAheadOnEachNode(t *testing.T) {
-	t.Parallel()
-	raft := storetest.New()
-	service := buckets.New(buckets.Config{Node: "n1", Dir: t.TempDir(), View: raft.View})
-	defer service.Close()
-
-	own, err := service.Bucket(rowOn("n1"))
-	noError(t, err)
-	distant, err := service.Bucket(rowOn("n2"))
-	noError(t, err)
-	if own.Recorded == nil {
-		t.Error("got no Recorded on the bucket's node, want one for its sweep")
-	}
-
-	if own.SpareLife() <= 0 || distant.SpareLife() <= 0 {
-		t.Errorf("got the lives %v and %v, want spares on both nodes", own.SpareLife(), distant.SpareLife())
-	}
-}
 
 // The member enlists between the announcement and its put.
 func testNewMemberBesideUnusedAnnouncements(b *trio) {

@@ -1,4 +1,4 @@
-package buckets_test
+package watch_test
 
 import (
 	"context"
@@ -22,7 +22,7 @@ import (
 
 func TestWatch(t *testing.T) {
 	t.Parallel()
-	database := startDatabase(t)
+	database := buckettest.StartDatabase(t)
 
 	for name, test := range map[string]func(*testing.T, *buckettest.Bucket){
 		"ReportsEachWayToPut":        testWatchReportsEachWayToPut,
@@ -89,7 +89,7 @@ func putSmall(t *testing.T, b *buckettest.Bucket, keys ...string) {
 	t.Helper()
 	for some := range slices.Chunk(keys, 100) {
 		if len(some) == 1 {
-			noError(t, putNoise(t.Context(), b.Store, objects.Key(some[0]), 1))
+			noError(t, buckettest.PutNoise(t.Context(), b.Store, objects.Key(some[0]), 1))
 			continue
 		}
 
@@ -122,11 +122,11 @@ func testWatchReportsEachWayToPut(t *testing.T, b *buckettest.Bucket) {
 	w := newWatcher(t, b.Catalog, "", false)
 	w.want()
 
-	for _, size := range []int64{1, 2, bodySize, bodySize, 3} {
-		noError(t, putNoise(ctx, b.Store, "replaced", size))
+	for _, size := range []int64{1, 2, buckettest.BodySize, buckettest.BodySize, 3} {
+		noError(t, buckettest.PutNoise(ctx, b.Store, "replaced", size))
 		w.want("replaced")
 	}
-	noError(t, putNoise(ctx, b.Store, "body", bodySize))
+	noError(t, buckettest.PutNoise(ctx, b.Store, "body", buckettest.BodySize))
 	w.want("body")
 
 	old := bodies.SwapOptions{Old: b.NameOf(t, "replaced")}

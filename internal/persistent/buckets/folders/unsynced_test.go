@@ -1,4 +1,4 @@
-package buckets_test
+package folders_test
 
 import (
 	"context"
@@ -23,7 +23,7 @@ func (r recorded) restart() *buckets.Service {
 	})
 	r.Cleanup(service.Close)
 
-	r.Dir = service.Folders().Dir(rowOn("n1"))
+	r.Dir = service.Folders().Dir(buckettest.RowOn("n1"))
 	r.Dir.HoldSyncs()
 	r.hooks.Store, r.recorder.Recorder = r.Dir, r.Dir
 	return service
@@ -53,7 +53,7 @@ func testRecordIsSyncedSoon(r recorded) {
 	past := time.Now().Add(-time.Hour)
 	r.setTime(r.completeFile(), past)
 
-	r.put(bodySize, "a")
+	r.put(buckettest.BodySize, "a")
 	testkit.Until(r.T, "the sync is noted", testkit.Holds(func() bool {
 		info, err := os.Stat(r.completeFile())
 		return err == nil && info.ModTime().After(past.Add(time.Minute))
@@ -62,7 +62,7 @@ func testRecordIsSyncedSoon(r recorded) {
 
 func testStopSyncsRecords(r recorded) {
 	service := r.restart()
-	r.put(bodySize, "a", "b")
+	r.put(buckettest.BodySize, "a", "b")
 	r.wantUnsynced("after the puts", 2)
 
 	service.Close()
@@ -79,23 +79,23 @@ func testUnsyncedRecordsAreBounded(r recorded) {
 
 func testSweepSyncsTheSuccessor(r recorded) {
 	r.restart()
-	r.put(bodySize, "a", "a")
+	r.put(buckettest.BodySize, "a", "a")
 	r.wantUnsynced("after the puts", 2)
 
-	sweepAsOwner(r, r.Bucket)
+	buckettest.SweepAsOwner(r, r.Bucket)
 	r.wantUnsynced("after the sweep", 0)
 }
 
 // The sweep comes before the Monitor's first search.
 func testSweepMendsTheSuccessor(r recorded) {
 	r.writeRecords(0)
-	r.put(bodySize, "zeros", "zeros", "missing")
+	r.put(buckettest.BodySize, "zeros", "zeros", "missing")
 	r.putWithoutRecord("missing")
 	r.zeroRecord("zeros")
 
 	r.restart()
-	sweepAsOwner(r, r.Bucket)
-	wantBodies(r, r.Bucket, 2)
+	buckettest.SweepAsOwner(r, r.Bucket)
+	buckettest.WantBodies(r, r.Bucket, 2)
 
 	rebuilt, _ := r.rebuild()
 	rebuilt.wantEntries(r.entries())
@@ -103,19 +103,19 @@ func testSweepMendsTheSuccessor(r recorded) {
 
 func testSweepOutlivesARefusedRecord(r recorded) {
 	r.restart()
-	r.put(bodySize, "a")
+	r.put(buckettest.BodySize, "a")
 	r.putWithoutRecord("a")
 	r.must(os.MkdirAll(r.recordOf("a"), 0o700))
 
-	sweepAsOwner(r, r.Bucket)
-	wantBodies(r, r.Bucket, 1)
+	buckettest.SweepAsOwner(r, r.Bucket)
+	buckettest.WantBodies(r, r.Bucket, 1)
 }
 
 // Without the database, nothing shows that a rebuild would find a later version.
 func testRemovalNeedsTheSuccessor(r recorded) {
-	r.put(bodySize, "a")
+	r.put(buckettest.BodySize, "a")
 	replaced := r.NameOf(r, "a")
-	r.put(bodySize, "a")
+	r.put(buckettest.BodySize, "a")
 
 	service := buckets.New(buckets.Config{
 		Node: "n1", Dir: filepath.Dir(r.Dir.Path()),
@@ -123,15 +123,15 @@ func testRemovalNeedsTheSuccessor(r recorded) {
 	})
 	defer service.Close()
 
-	err := service.Folders().Dir(rowOn("n1")).Remove(r.Context(), []bodies.Name{replaced})
-	wantErrorCode(r, "a removal without the database", err, wire.CodeUnavailable)
-	wantBodies(r, r.Bucket, 2)
+	err := service.Folders().Dir(buckettest.RowOn("n1")).Remove(r.Context(), []bodies.Name{replaced})
+	buckettest.WantErrorCode(r, "a removal without the database", err, wire.CodeUnavailable)
+	buckettest.WantBodies(r, r.Bucket, 2)
 }
 
 func testStartMendsTheLatestRecords(r recorded) {
 	r.writeRecords(0)
 	r.restart()
-	r.put(bodySize, "old", "zeros", "empty", "missing", "intact")
+	r.put(buckettest.BodySize, "old", "zeros", "empty", "missing", "intact")
 	r.zeroRecord("old")
 	r.zeroRecord("zeros")
 	r.must(os.Truncate(r.recordOf("empty"), 0))
@@ -144,7 +144,7 @@ func testStartMendsTheLatestRecords(r recorded) {
 
 	// The first agent after the power failure takes a put, and stops before its search.
 	service := r.restart()
-	r.put(bodySize, "later")
+	r.put(buckettest.BodySize, "later")
 	service.Close()
 
 	r.restart()
@@ -162,7 +162,7 @@ func testStartMendsTheLatestRecords(r recorded) {
 
 // An older copy of the database has the announcement of a put that was committed later.
 func testSweepKeepsARecordedBody(r recorded) {
-	r.put(bodySize, "committed")
+	r.put(buckettest.BodySize, "committed")
 	r.putWithoutRecord("interrupted")
 	kept := r.PathOf(r, "committed")
 	r.exec("INSERT INTO framedb_uploads SELECT version, 0, 1 FROM framedb_objects")
@@ -173,10 +173,10 @@ func testSweepKeepsARecordedBody(r recorded) {
 	away := r.Dir.Path() + ".away"
 	r.must(os.Rename(r.Dir.Path(), away))
 	_, err := r.Sweep(r.Context(), objects.DefaultSweepAges())
-	wantErrorCode(r, "a sweep without the disk", err, wire.CodeUnavailable)
+	buckettest.WantErrorCode(r, "a sweep without the disk", err, wire.CodeUnavailable)
 	r.must(os.Rename(away, r.Dir.Path()))
 
-	sweepAsOwner(r, r.Bucket)
+	buckettest.SweepAsOwner(r, r.Bucket)
 	if got := buckettest.Bodies(r, r.Dir.Path()); len(got) != 1 || got[0] != kept {
 		r.Errorf("got the files %q, want only %s", got, kept)
 	}

@@ -1,4 +1,4 @@
-package buckets_test
+package members_test
 
 import (
 	"bytes"
@@ -170,7 +170,7 @@ func (b *trio) put(key objects.Key) {
 	noError(b, err)
 }
 
-func contentOf(key objects.Key) []byte { return testkit.Noise(string(key), bodySize) }
+func contentOf(key objects.Key) []byte { return testkit.Noise(string(key), buckettest.BodySize) }
 
 func (b *trio) get(key objects.Key) ([]byte, error) {
 	r, err := b.store.Get(b.Context(), key, objects.GetOptions{})

@@ -1,4 +1,4 @@
-package buckets_test
+package folders_test
 
 import (
 	"os"
@@ -7,12 +7,13 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/persistent/buckets"
+	"github.com/framedb/framedb/internal/test/testkit/buckettest"
 	"github.com/framedb/framedb/internal/test/testkit/storetest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
 func TestOnlyCopyIsSeenAtOnce(t *testing.T) {
-	namesake := rowOn("n2")
+	namesake := buckettest.RowOn("n2")
 	namesake.Bodies.Identity = "00000000000000ff"
 
 	replaceMarker := func(marker string) error {
@@ -28,10 +29,10 @@ func TestOnlyCopyIsSeenAtOnce(t *testing.T) {
 		want   bool
 	}{
 		"a folder that awaits adoption":      {want: true},
-		"a live bucket":                      {inRaft: rowOn("n1"), want: true},
+		"a live bucket":                      {inRaft: buckettest.RowOn("n1"), want: true},
 		"another bucket has taken the name":  {inRaft: namesake, want: true},
 		"a marker that cannot be read":       {damage: replaceMarker, want: true},
-		"a copy of another node's bucket":    {inRaft: rowOn("n2")},
+		"a copy of another node's bucket":    {inRaft: buckettest.RowOn("n2")},
 		"the rest of an interrupted removal": {damage: os.Remove},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -42,7 +43,7 @@ func TestOnlyCopyIsSeenAtOnce(t *testing.T) {
 				t.Error("got true without a folder, want false")
 			}
 
-			dir := service.Folders().Dir(rowOn("n1"))
+			dir := service.Folders().Dir(buckettest.RowOn("n1"))
 			err := dir.Create()
 			if err == nil && c.damage != nil {
 				err = c.damage(filepath.Join(dir.Path(), "bucket"))

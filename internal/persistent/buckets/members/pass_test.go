@@ -1,6 +1,6 @@
 //go:build linux
 
-package buckets_test
+package members_test
 
 import (
 	"bytes"
@@ -62,10 +62,10 @@ func (s sweptBackend) Sweep(ctx context.Context, ages objects.SweepAges) (object
 func TestMembersPassStoreSuiteThroughAnAgent(t *testing.T) {
 	testkit.Slow(t)
 	t.Setenv("FRAMEDB_TEST_ENGINE", "mariadb") // three copies never run on SQLite
-	database := startDatabase(t)
+	database := buckettest.StartDatabase(t)
 
 	apitest.EachWay(t, func(t *testing.T, way apitest.Way) {
-		suite := suiteOf(func(t testing.TB) (*objects.Store, objecttest.RawAccess) {
+		suite := buckettest.SuiteOf(func(t testing.TB) (*objects.Store, objecttest.RawAccess) {
 			b := newTrio(t, database)
 			return objects.New(sweptBackend{way.To(t, b.serve().Socket, nil).Backend("corpus"), b.store}), b
 		})
@@ -77,13 +77,13 @@ func TestMembersPassStoreSuiteThroughAnAgent(t *testing.T) {
 func TestMemberPassesItsOwnFileUnlessThatIsBad(t *testing.T) {
 	testkit.Slow(t)
 	t.Setenv("FRAMEDB_TEST_ENGINE", "mariadb")
-	b := newTrio(t, startDatabase(t))
+	b := newTrio(t, buckettest.StartDatabase(t))
 	transport := apitest.OverConnection.To(t, b.serve().Socket, nil)
 	store := objects.New(transport.Backend("corpus"))
 
 	wantContent := func(wantRequests int64) {
 		t.Helper()
-		got, _, err := store.ReadAll(t.Context(), "clip", bodySize)
+		got, _, err := store.ReadAll(t.Context(), "clip", buckettest.BodySize)
 		if requests := transport.Requests.Load(); err != nil || !bytes.Equal(got, contentOf("clip")) || requests != wantRequests {
 			t.Fatalf("got %d bytes, %v and %d requests, want the content and %d", len(got), err, requests, wantRequests)
 		}
@@ -104,7 +104,7 @@ func TestMemberPassesItsOwnFileUnlessThatIsBad(t *testing.T) {
 
 func TestPasserPassesNoFileThatItsRecipientCouldChange(t *testing.T) {
 	a := apitest.Start(t)
-	files := a.Bucket("corpus", startDatabase(t))
+	files := a.Bucket("corpus", buckettest.StartDatabase(t))
 	store := objects.New(apitest.OverConnection.To(t, a.Socket, nil).Backend("corpus"))
 	info, err := store.Put(t.Context(), "clip", bytes.NewReader(contentOf("clip")), objects.PutOptions{})
 	noError(t, err)

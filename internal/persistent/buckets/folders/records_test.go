@@ -1,4 +1,4 @@
-package buckets_test
+package folders_test
 
 import (
 	"bytes"
@@ -55,7 +55,7 @@ func (h *hookedRecorder) WriteRecord(ctx context.Context, name bodies.Name, reco
 func TestRecordsAndRebuild(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
-	server := startDatabase(t)
+	server := buckettest.StartDatabase(t)
 
 	for name, test := range map[string]func(recorded){
 		"a record lives with its body":          testRecordLivesWithItsBody,
@@ -84,8 +84,8 @@ func TestRecordsAndRebuild(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			hooks, recorder := &hookedStore{}, &hookedRecorder{}
-			b := buckettest.New(t, server, hooks.install, recorder.install)
+			hooks, recorder := &buckettest.HookedStore{}, &hookedRecorder{}
+			b := buckettest.New(t, server, hooks.Install, recorder.install)
 			test(recorded{checked{t, b, hooks}, server, recorder})
 		})
 	}
@@ -112,20 +112,20 @@ func (r recorded) wantRecords(keys ...string) {
 func (r recorded) putWithoutRecord(keys ...objects.Key) {
 	r.Helper()
 	r.recorder.before = func() error { return errors.New("no record") }
-	r.put(bodySize, keys...)
+	r.put(buckettest.BodySize, keys...)
 	r.recorder.before = nil
 }
 
 func testRecordLivesWithItsBody(r recorded) {
-	r.put(bodySize, "kept", "replaced", "deleted", "shrunk", "replaced")
+	r.put(buckettest.BodySize, "kept", "replaced", "deleted", "shrunk", "replaced")
 	r.put(10, "small", "shrunk")
 	r.must(r.Delete(r.Context(), "deleted", objects.Condition{}))
 
 	refused := objects.PutOptions{Condition: objects.Condition{IfAbsent: true}}
-	_, err := r.Put(r.Context(), "kept", bytes.NewReader(make([]byte, bodySize)), refused)
-	wantErrorCode(r, "a put on a condition", err, wire.CodePrecondition)
+	_, err := r.Put(r.Context(), "kept", bytes.NewReader(make([]byte, buckettest.BodySize)), refused)
+	buckettest.WantErrorCode(r, "a put on a condition", err, wire.CodePrecondition)
 
-	sweepAsOwner(r, r.Bucket)
+	buckettest.SweepAsOwner(r, r.Bucket)
 	r.wantRecords("kept", "replaced")
 	if report := r.check(); report.Strays != 0 || report.Records != 0 {
 		r.Errorf("got %+v, want no stray and no missing record", report)
@@ -135,16 +135,16 @@ func testRecordLivesWithItsBody(r recorded) {
 func testLateRecordLeavesNothing(r recorded) {
 	r.recorder.before = func() error {
 		r.must(r.Delete(r.Context(), "a", objects.Condition{}))
-		sweepAsOwner(r, r.Bucket)
+		buckettest.SweepAsOwner(r, r.Bucket)
 		return nil
 	}
 
-	r.put(bodySize, "a")
+	r.put(buckettest.BodySize, "a")
 	r.wantRecords()
 }
 
 func testRecordsAreClosed(r recorded) {
-	r.put(bodySize, "a")
+	r.put(buckettest.BodySize, "a")
 	r.writeRecords(0)
 
 	r.must(filepath.WalkDir(filepath.Join(r.Dir.Path(), "records"), func(path string, _ fs.DirEntry, _ error) error {
@@ -158,7 +158,7 @@ func testRecordsAreClosed(r recorded) {
 
 func testCheckWritesRecords(r recorded) {
 	r.putWithoutRecord("missing")
-	r.put(bodySize, "damaged", "longer", "intact")
+	r.put(buckettest.BodySize, "damaged", "longer", "intact")
 	buckettest.FlipBit(r, r.recordOf("damaged"))
 	r.must(os.WriteFile(r.recordOf("longer"), make([]byte, 5000), 0o600))
 
@@ -173,12 +173,12 @@ func testCheckWritesRecords(r recorded) {
 func testPutOutlivesARefusedRecord(r recorded) {
 	obstacle := filepath.Join(r.Dir.Path(), "records")
 	r.must(os.WriteFile(obstacle, nil, 0o600))
-	r.put(bodySize, "a", "deleted")
-	wantNoise(r, r.Store, "a", bodySize)
+	r.put(buckettest.BodySize, "a", "deleted")
+	buckettest.WantNoise(r, r.Store, "a", buckettest.BodySize)
 
 	r.must(r.Delete(r.Context(), "deleted", objects.Condition{}))
-	sweepAsOwner(r, r.Bucket)
-	wantBodies(r, r.Bucket, 1)
+	buckettest.SweepAsOwner(r, r.Bucket)
+	buckettest.WantBodies(r, r.Bucket, 1)
 
 	report := r.check()
 	why := report.RecordsUnwritten
@@ -196,7 +196,7 @@ func (r recorded) writeRecords(want int) {
 
 // startMonitor returns the Monitor of the bucket's owner, which also writes the bodies from now on.
 func (r recorded) startMonitor(raft *storetest.Store) *checks.Monitor {
-	row := rowOn("n1")
+	row := buckettest.RowOn("n1")
 	row.NodeTag, row.Exclusive = "t", true
 	raft.Must(r, state.RegisterNode{Node: wire.Node{Name: "n1", Address: "127.0.0.1:1", Tags: []wire.NodeTag{"t"}}})
 	raft.Must(r, state.CreateStorage{ID: row.ID, Spec: row.StorageSpec, Password: "its-own-password"})
@@ -223,7 +223,7 @@ func testOwnerWritesMissingRecords(r recorded) {
 	raft := storetest.New()
 	monitor, now := r.startMonitor(raft), time.Now()
 
-	wantErrorCode(r, "a rebuild before the records are written", r.Dir.CheckRebuild(), wire.CodeConflict)
+	buckettest.WantErrorCode(r, "a rebuild before the records are written", r.Dir.CheckRebuild(), wire.CodeConflict)
 
 	monitor.Record(r.Context(), now)
 	r.must(r.Dir.CheckRebuild())

@@ -1,4 +1,4 @@
-package buckets_test
+package folders_test
 
 import (
 	"errors"
@@ -18,6 +18,7 @@ import (
 	"github.com/framedb/framedb/internal/persistent/buckets/folders"
 	"github.com/framedb/framedb/internal/persistent/sqlstore"
 	"github.com/framedb/framedb/internal/test/testkit"
+	"github.com/framedb/framedb/internal/test/testkit/buckettest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -31,7 +32,7 @@ type claimant struct {
 }
 
 func newClaimant(t *testing.T, disk, deployment string, node wire.NodeName) *claimant {
-	c := &claimant{t: t, row: rowOn(node), disk: disk, receipts: t.TempDir(), deployment: deployment}
+	c := &claimant{t: t, row: buckettest.RowOn(node), disk: disk, receipts: t.TempDir(), deployment: deployment}
 	c.row.CreateIndex, c.row.Status.ObservedGeneration = 10, 1
 	c.start()
 	return c
@@ -41,7 +42,7 @@ func newClaimant(t *testing.T, disk, deployment string, node wire.NodeName) *cla
 func newCreator(t *testing.T) *claimant {
 	c := newClaimant(t, t.TempDir(), "first", "n1")
 	noError(t, c.Folders().Dir(c.row).Create())
-	noError(t, writeNoise(t, c.Folders().Dir(c.row)))
+	noError(t, buckettest.WriteNoise(t, c.Folders().Dir(c.row)))
 	c.Folders().ClaimFolder(c.row)
 	c.stop()
 	return c
@@ -116,15 +117,15 @@ func (c *claimant) wantLeavesAlone(why string) {
 		dir.Write(ctx, bodies.Name{2}, nil, 0), dir.Remove(ctx, []bodies.Name{{1}}), dir.WriteRecord(ctx, bodies.Name{1}, nil),
 		dir.CheckRebuild(), dir.BeginRebuild(""), dir.Destroy(),
 	} {
-		wantWords(c.t, err, wire.CodeUnavailable, why)
-		wantWords(c.t, err, wire.CodeUnavailable, "framedb bucket remove corpus --keep-data")
+		buckettest.WantWords(c.t, err, wire.CodeUnavailable, why)
+		buckettest.WantWords(c.t, err, wire.CodeUnavailable, "framedb bucket remove corpus --keep-data")
 	}
 	c.Folders().KeepFolder(c.row)
 
 	if got := c.description(); got != before {
 		c.t.Errorf("got the description %s, want %s", got, before)
 	}
-	body, err := dir.File(bodies.Name{1}, bodySize)
+	body, err := dir.File(bodies.Name{1}, buckettest.BodySize)
 	noError(c.t, err)
 	body.Close()
 }
@@ -188,8 +189,8 @@ func TestFolderIsGivenUpByAnAgentWhoseLockHasFailed(t *testing.T) {
 	noError(t, os.Remove(former.pathOf("lock")))
 	newClaimant(t, former.disk, "second", "n1").adopt(nil)
 
-	wantWords(t, opened.Remove(t.Context(), []bodies.Name{{1}}), wire.CodeUnavailable, "has adopted")
-	wantWords(t, former.Folders().HoldFolder(former.row), wire.CodeUnavailable, "has adopted")
+	buckettest.WantWords(t, opened.Remove(t.Context(), []bodies.Name{{1}}), wire.CodeUnavailable, "has adopted")
+	buckettest.WantWords(t, former.Folders().HoldFolder(former.row), wire.CodeUnavailable, "has adopted")
 	former.wantLeavesAlone("has adopted")
 }
 
@@ -272,7 +273,7 @@ func TestFolderStaysWithAnAdopterOfFormat7ThatRestartsForItsUpgrade(t *testing.T
 	heir := newClaimant(t, former.disk, "second", "n1")
 	noError(t, heir.Folders().HoldFolder(heir.row)) // it locks, and writes no claim
 	former.start()
-	wantWords(t, former.Folders().HoldFolder(former.row), wire.CodeUnavailable, "has locked")
+	buckettest.WantWords(t, former.Folders().HoldFolder(former.row), wire.CodeUnavailable, "has locked")
 
 	heir.stop()
 	former.restart()
@@ -340,7 +341,7 @@ func TestFolderIsTakenOverByABucketThatIsCreatedAgain(t *testing.T) {
 	former := newCreator(t)
 	heir := newClaimant(t, former.disk, "second", "n1")
 	heir.row.External, heir.row.Status = &wire.ExternalStorage{}, wire.StorageStatus{Phase: wire.PhaseRemoving}
-	wantWords(t, heir.Folders().HoldFolder(heir.row), wire.CodeUnavailable, "has adopted")
+	buckettest.WantWords(t, heir.Folders().HoldFolder(heir.row), wire.CodeUnavailable, "has adopted")
 
 	heir.row.Status.Phase = wire.PhaseCreating
 	heir.Folders().ClaimFolder(heir.row)
@@ -361,7 +362,7 @@ func TestFolderWithAnUnreadableDescriptionIsServedButNotDeleted(t *testing.T) {
 
 	c.start()
 	c.wantServes()
-	wantWords(t, c.CheckRemoval(c.row), wire.CodeUnavailable, "cannot be deleted")
+	buckettest.WantWords(t, c.CheckRemoval(c.row), wire.CodeUnavailable, "cannot be deleted")
 }
 
 func TestIsAnothersFollowsTheLastClaim(t *testing.T) {

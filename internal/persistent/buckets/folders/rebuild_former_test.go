@@ -1,4 +1,4 @@
-package buckets_test
+package folders_test
 
 import (
 	"context"
@@ -26,7 +26,7 @@ func testRebuildWaitsForTheFormerDatabase(r recorded) {
 			}
 			return sqlstore.Former{Server: buckettest.ServerOf(r, r.DSN), Close: func() {}}, obstacle
 		})
-		return buckets.CompleteRebuild(r.Context(), rowOn("n1"), r.Dir, buckettest.ServerOf(r, dsn), opener, func(int64) {})
+		return buckets.CompleteRebuild(r.Context(), buckettest.RowOn("n1"), r.Dir, buckettest.ServerOf(r, dsn), opener, func(int64) {})
 	}
 
 	// After a crash, the agent finds nothing to set aside.
@@ -42,5 +42,5 @@ func testRebuildWaitsForTheFormerDatabase(r recorded) {
 	r.must(complete(nil))
 	rebuilt, err := r.open(dsn)
 	r.must(err)
-	wantNoise(r, rebuilt.Store, "small", 10)
+	buckettest.WantNoise(r, rebuilt.Store, "small", 10)
 }

@@ -1,6 +1,6 @@
 //go:build !race
 
-package buckets_test
+package folders_test
 
 import (
 	"context"
@@ -50,7 +50,7 @@ func (s *sparseStore) Write(ctx context.Context, name bodies.Name, r io.Reader, 
 func TestLargestObjectIsStoredAndRebuilt(t *testing.T) {
 	testkit.Wide(t)
 	t.Parallel()
-	server, store := startDatabase(t), &sparseStore{}
+	server, store := buckettest.StartDatabase(t), &sparseStore{}
 	b := buckettest.New(t, server, func(config *bodies.Bucket) { store.Store, config.Store = config.Store, store })
 	store.pathOf = func(name bodies.Name) string { return filepath.Join(b.Dir.Path(), name.String()[:2], name.String()) }
 	r := recorded{checked: checked{T: t, Bucket: b}, server: server}
@@ -62,8 +62,8 @@ func TestLargestObjectIsStoredAndRebuilt(t *testing.T) {
 	}
 
 	_, err = b.Put(t.Context(), "a", io.LimitReader(&zeros{}, objects.MaxBucketSize+1), objects.PutOptions{})
-	wantErrorCode(t, "a stream with one byte more", err, wire.CodeTooLarge)
-	sweepAsOwner(t, b)
+	buckettest.WantErrorCode(t, "a stream with one byte more", err, wire.CodeTooLarge)
+	buckettest.SweepAsOwner(t, b)
 	if left := b.Files.Hidden(t) + len(r.entries()); left > 0 {
 		t.Errorf("got %d rows or files of the refused objects, want none", left)
 	}

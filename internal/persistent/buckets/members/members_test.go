@@ -1,4 +1,4 @@
-package buckets_test
+package members_test
 
 import (
 	"bytes"
@@ -26,9 +26,9 @@ import (
 func TestMembersPassStoreSuite(t *testing.T) {
 	testkit.Slow(t)
 	t.Setenv("FRAMEDB_TEST_ENGINE", "mariadb") // three copies never run on SQLite
-	database := startDatabase(t)
+	database := buckettest.StartDatabase(t)
 
-	objecttest.Run(t, suiteOf(func(t testing.TB) (*objects.Store, objecttest.RawAccess) {
+	objecttest.Run(t, buckettest.SuiteOf(func(t testing.TB) (*objects.Store, objecttest.RawAccess) {
 		b := newTrio(t, database)
 		return b.store, b
 	}))
@@ -37,7 +37,7 @@ func TestMembersPassStoreSuite(t *testing.T) {
 func TestMembersKeepAllBodies(t *testing.T) {
 	testkit.Slow(t)
 	t.Setenv("FRAMEDB_TEST_ENGINE", "mariadb")
-	database := startDatabase(t)
+	database := buckettest.StartDatabase(t)
 
 	for name, test := range map[string]func(*trio){
 		"an absent member catches up":              testAbsentMemberCatchesUp,
@@ -296,7 +296,7 @@ func testLateWriteLeavesNoFile(b *trio) {
 
 	r, w := io.Pipe()
 	written := make(chan error, 1)
-	go func() { written <- slow.Write(b.Context(), name, r, bodySize) }()
+	go func() { written <- slow.Write(b.Context(), name, r, buckettest.BodySize) }()
 	_, err := w.Write(contentOf("a"))
 	noError(b, err)
 
@@ -478,7 +478,7 @@ func testReadOfASweptBodyIsNoOutage(b *trio) {
 		b.settle()
 	}
 
-	if _, _, err := b.store.ReadAll(ctx, "a", bodySize); !errors.Is(err, wire.ErrNotFound) {
+	if _, _, err := b.store.ReadAll(ctx, "a", buckettest.BodySize); !errors.Is(err, wire.ErrNotFound) {
 		b.Errorf("got %v, want ErrNotFound", err)
 	}
 }

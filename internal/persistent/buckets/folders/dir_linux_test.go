@@ -1,4 +1,4 @@
-package buckets_test
+package folders_test
 
 import (
 	"os"
@@ -21,14 +21,14 @@ func TestPartLeavesPageCacheOnceRead(t *testing.T) {
 		t.Skip("the files of tmpfs are always in memory")
 	}
 
-	noError(t, putNoise(t.Context(), b.Store.Hidden(), "part", bodySize))
-	wantNoise(t, b.Store.Hidden(), "part", bodySize)
+	noError(t, buckettest.PutNoise(t.Context(), b.Store.Hidden(), "part", buckettest.BodySize))
+	buckettest.WantNoise(t, b.Store.Hidden(), "part", buckettest.BodySize)
 	if got := cachedPages(t, buckettest.Bodies(t, b.Dir.Path())[0]); got != 0 {
 		t.Errorf("got %d pages in the cache, want none", got)
 	}
 
 	// A completion that is repeated reads the part again.
-	wantNoise(t, b.Store.Hidden(), "part", bodySize)
+	buckettest.WantNoise(t, b.Store.Hidden(), "part", buckettest.BodySize)
 }
 
 func cachedPages(t *testing.T, path string) (count int) {
@@ -36,12 +36,12 @@ func cachedPages(t *testing.T, path string) (count int) {
 	noError(t, err)
 	defer file.Close()
 
-	mapped, err := unix.Mmap(int(file.Fd()), 0, bodySize, unix.PROT_READ, unix.MAP_SHARED)
+	mapped, err := unix.Mmap(int(file.Fd()), 0, buckettest.BodySize, unix.PROT_READ, unix.MAP_SHARED)
 	noError(t, err)
 	defer unix.Munmap(mapped)
 
-	pages := make([]byte, bodySize/os.Getpagesize()+1)
-	_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&mapped[0])), bodySize, uintptr(unsafe.Pointer(&pages[0])))
+	pages := make([]byte, buckettest.BodySize/os.Getpagesize()+1)
+	_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&mapped[0])), buckettest.BodySize, uintptr(unsafe.Pointer(&pages[0])))
 	if errno != 0 {
 		t.Fatal(errno)
 	}

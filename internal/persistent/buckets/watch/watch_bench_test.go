@@ -1,4 +1,4 @@
-package buckets_test
+package watch_test
 
 import (
 	"bytes"

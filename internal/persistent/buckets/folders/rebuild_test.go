@@ -1,4 +1,4 @@
-package buckets_test
+package folders_test
 
 import (
 	"bytes"
@@ -23,7 +23,7 @@ import (
 
 func rebuildInto(t testing.TB, dsn string, dir *folders.Dir) (report wire.BucketRebuild, err error) {
 	t.Helper()
-	err = folders.Rebuild(t.Context(), rowOn("n1"), dir, buckettest.ServerOf(t, dsn), nil, func(int64) {}, func(got wire.BucketRebuild) error {
+	err = folders.Rebuild(t.Context(), buckettest.RowOn("n1"), dir, buckettest.ServerOf(t, dsn), nil, func(int64) {}, func(got wire.BucketRebuild) error {
 		report = got
 		return nil
 	})
@@ -78,26 +78,26 @@ func testRebuildGivesTheSameObjects(r recorded) {
 	r.writeRecords(1)
 
 	opts := objects.PutOptions{ContentType: "image/tiff", User: map[string]string{"stain": "H&E"}, TTL: time.Hour}
-	r.put(bodySize, "described", "swapped")
-	_, err := r.Put(r.Context(), "described", testkit.NoiseReader("described", bodySize), opts)
+	r.put(buckettest.BodySize, "described", "swapped")
+	_, err := r.Put(r.Context(), "described", testkit.NoiseReader("described", buckettest.BodySize), opts)
 	r.must(err)
-	_, err = r.Store.Hidden().Put(r.Context(), "described", testkit.NoiseReader("described", bodySize+1), opts)
+	_, err = r.Store.Hidden().Put(r.Context(), "described", testkit.NoiseReader("described", buckettest.BodySize+1), opts)
 	r.must(err)
 	_, err = r.Put(r.Context(), "long", bytes.NewReader(make([]byte, long)), objects.PutOptions{})
 	r.must(err)
 
 	swap := bodies.SwapOptions{PutOptions: objects.PutOptions{Expires: time.Now().Add(time.Hour)}, Old: r.NameOf(r, "swapped")}
-	_, err = r.Catalog.Swap(r.Context(), "swapped", testkit.NoiseReader("swapped", bodySize), swap)
+	_, err = r.Catalog.Swap(r.Context(), "swapped", testkit.NoiseReader("swapped", buckettest.BodySize), swap)
 	r.must(err)
 
-	sweepAsOwner(r, r.Bucket)
+	buckettest.SweepAsOwner(r, r.Bucket)
 	want := r.entries()
 	r.put(10, "small")
 
 	rebuilt, report := r.rebuild()
 	rebuilt.wantEntries(want)
-	wantNoise(r, rebuilt.Store.Hidden(), "described", bodySize+1)
-	if want := (wire.BucketRebuild{Objects: 4, Bytes: 3*bodySize + long}); !reflect.DeepEqual(report, want) {
+	buckettest.WantNoise(r, rebuilt.Store.Hidden(), "described", buckettest.BodySize+1)
+	if want := (wire.BucketRebuild{Objects: 4, Bytes: 3*buckettest.BodySize + long}); !reflect.DeepEqual(report, want) {
 		r.Errorf("got %+v, want %+v", report, want)
 	}
 	if got := rebuilt.check(); got.Objects != 4 || got.Err() != nil || got.Correction != 0 || got.Strays != 0 {
@@ -108,7 +108,7 @@ func testRebuildGivesTheSameObjects(r recorded) {
 func testNewestRecordWins(r recorded) {
 	r.writeRecords(0)
 	for last, versions := (objects.Info{}), 0; versions < 5; {
-		info, err := r.Put(r.Context(), "a", testkit.NoiseReader("a", bodySize), objects.PutOptions{})
+		info, err := r.Put(r.Context(), "a", testkit.NoiseReader("a", buckettest.BodySize), objects.PutOptions{})
 		r.must(err)
 		if info.Modified.After(last.Modified) {
 			last = info
@@ -119,13 +119,13 @@ func testNewestRecordWins(r recorded) {
 
 	rebuilt, report := r.rebuild()
 	rebuilt.wantEntries(r.entries())
-	if report.Strays != strays || report.StrayBytes != strays*bodySize || report.LeftOut != 0 {
+	if report.Strays != strays || report.StrayBytes != strays*buckettest.BodySize || report.LeftOut != 0 {
 		r.Errorf("got %+v, want %d strays", report, strays)
 	}
 
 	// The strays stay, and no later rebuild brings the deleted object back.
 	r.must(rebuilt.Delete(r.Context(), "a", objects.Condition{}))
-	sweepAsOwner(r, rebuilt.Bucket)
+	buckettest.SweepAsOwner(r, rebuilt.Bucket)
 	again, report := r.rebuild()
 	again.wantEntries(nil)
 	if report.Strays != strays || report.LeftOut != 0 {
@@ -135,7 +135,7 @@ func testNewestRecordWins(r recorded) {
 
 func testRebuildNamesBadFiles(r recorded) {
 	r.writeRecords(0)
-	r.put(bodySize, "intact", "flipped", "empty", "unreadable", "misplaced", "lost", "short")
+	r.put(buckettest.BodySize, "intact", "flipped", "empty", "unreadable", "misplaced", "lost", "short")
 	r.putWithoutRecord("unrecorded")
 
 	buckettest.FlipBit(r, r.recordOf("flipped"))
@@ -146,7 +146,7 @@ func testRebuildNamesBadFiles(r recorded) {
 	r.must(errors.Join(os.Chmod(r.PathOf(r, "short"), 0o600), os.Truncate(r.PathOf(r, "short"), 5)))
 
 	rebuilt, report := r.rebuild()
-	wantNoise(r, rebuilt.Store, "intact", bodySize)
+	buckettest.WantNoise(r, rebuilt.Store, "intact", buckettest.BodySize)
 	if report.Objects != 1 || report.LeftOut != 7 || report.Strays != 6 {
 		r.Errorf("got %+v, want 1 object, 7 files that are left out, and 6 strays", report)
 	}
@@ -166,7 +166,7 @@ func testRebuildNamesBadFiles(r recorded) {
 
 func testInterruptedRebuild(r recorded) {
 	r.writeRecords(0)
-	r.put(bodySize, "a", "b")
+	r.put(buckettest.BodySize, "a", "b")
 	dsn := buckettest.NewDatabase(r, r.server)
 
 	afterABatch, cancel := context.WithCancel(r.Context())
@@ -174,13 +174,13 @@ func testInterruptedRebuild(r recorded) {
 	interrupt := func(wire.BucketRebuild) error { return context.Canceled }
 
 	for _, ctx := range []context.Context{afterABatch, r.Context()} {
-		err := folders.Rebuild(ctx, rowOn("n1"), r.Dir, buckettest.ServerOf(r, dsn), nil, func(int64) { cancel() }, interrupt)
+		err := folders.Rebuild(ctx, buckettest.RowOn("n1"), r.Dir, buckettest.ServerOf(r, dsn), nil, func(int64) { cancel() }, interrupt)
 		if err == nil {
 			r.Fatal("got no error from an interrupted rebuild")
 		}
 
 		_, err = r.open(dsn)
-		wantErrorCode(r, "opening the database", err, wire.CodeUnavailable)
+		buckettest.WantErrorCode(r, "opening the database", err, wire.CodeUnavailable)
 	}
 
 	report, err := rebuildInto(r, dsn, r.Dir)
@@ -189,28 +189,28 @@ func testInterruptedRebuild(r recorded) {
 	r.must(err)
 
 	rebuilt.wantEntries(r.entries())
-	if used, err := rebuilt.Catalog.Bytes(r.Context()); used != 2*bodySize || err != nil || report.Strays != 0 {
-		r.Errorf("got %d bytes, %v and %+v, want %d bytes and no stray", used, err, report, 2*bodySize)
+	if used, err := rebuilt.Catalog.Bytes(r.Context()); used != 2*buckettest.BodySize || err != nil || report.Strays != 0 {
+		r.Errorf("got %d bytes, %v and %+v, want %d bytes and no stray", used, err, report, 2*buckettest.BodySize)
 	}
 }
 
 func testRebuildNeedsAllRecords(r recorded) {
 	r.putWithoutRecord("old")
-	r.put(bodySize, "new")
+	r.put(buckettest.BodySize, "new")
 
 	_, err := rebuildInto(r, buckettest.NewDatabase(r, r.server), r.Dir)
-	wantErrorCode(r, "a rebuild", err, wire.CodeConflict)
+	buckettest.WantErrorCode(r, "a rebuild", err, wire.CodeConflict)
 }
 
 func testRebuildRefusesADatabaseInUse(r recorded) {
 	r.writeRecords(0)
-	r.put(bodySize, "a")
+	r.put(buckettest.BodySize, "a")
 	_, err := rebuildInto(r, r.DSN, r.Dir)
-	wantErrorCode(r, "a database with a stamp", err, wire.CodeConflict)
+	buckettest.WantErrorCode(r, "a database with a stamp", err, wire.CodeConflict)
 
 	r.exec("DROP TABLE framedb_bucket")
 	_, err = rebuildInto(r, r.DSN, r.Dir)
-	wantErrorCode(r, "a database with objects", err, wire.CodeConflict)
+	buckettest.WantErrorCode(r, "a database with objects", err, wire.CodeConflict)
 }
 
 // testRebuildInBatches has the two versions of some keys in different batches.

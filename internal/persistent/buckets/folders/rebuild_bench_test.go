@@ -1,4 +1,4 @@
-package buckets_test
+package folders_test
 
 import (
 	"bytes"
@@ -106,7 +106,7 @@ func measureRebuild(b *testing.B, server *mysqltest.Server, dir *folders.Dir, co
 
 	at := buckettest.ServerOf(b, buckettest.NewDatabase(b, server))
 	start, agent, database := time.Now(), processorTime(b, os.Getpid()), processorTime(b, server.PID())
-	noError(b, folders.Rebuild(b.Context(), rowOn("n1"), dir, at, nil, sample, func(report wire.BucketRebuild) error {
+	noError(b, folders.Rebuild(b.Context(), buckettest.RowOn("n1"), dir, at, nil, sample, func(report wire.BucketRebuild) error {
 		if sample(0); report.Objects != int64(count) {
 			return fmt.Errorf("got %+v, want %d objects", report, count)
 		}

@@ -1,4 +1,4 @@
-package buckets_test
+package checks_test
 
 import (
 	"bytes"
@@ -26,12 +26,12 @@ import (
 type checked struct {
 	*testing.T
 	*buckettest.Bucket
-	hooks *hookedStore
+	hooks *buckettest.HookedStore
 }
 
 // beforeOpen calls f whenever a body is opened. An error of f replaces the body.
 func (c checked) beforeOpen(f func(bodies.Section) error) {
-	c.hooks.open = func(s bodies.Section, open func() (io.ReadCloser, error)) (io.ReadCloser, error) {
+	c.hooks.OnOpen = func(s bodies.Section, open func() (io.ReadCloser, error)) (io.ReadCloser, error) {
 		if err := f(s); err != nil {
 			return nil, err
 		}
@@ -42,7 +42,7 @@ func (c checked) beforeOpen(f func(bodies.Section) error) {
 func TestDamageIsMarkedAndChecked(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
-	database := startDatabase(t)
+	database := buckettest.StartDatabase(t)
 
 	for name, test := range map[string]func(checked){
 		"a read marks its version": testReadMarks, "a mark ends with its version": testMarkEnds, "a late mark": testLateMark,
@@ -53,8 +53,8 @@ func TestDamageIsMarkedAndChecked(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			hooks := &hookedStore{}
-			b := buckettest.New(t, database, hooks.install)
+			hooks := &buckettest.HookedStore{}
+			b := buckettest.New(t, database, hooks.Install)
 			test(checked{t, b, hooks})
 		})
 	}
@@ -68,7 +68,7 @@ func (c checked) must(err error) {
 func (c checked) put(size int64, keys ...objects.Key) {
 	c.Helper()
 	for _, key := range keys {
-		c.must(putNoise(c.Context(), c.Store, key, size))
+		c.must(buckettest.PutNoise(c.Context(), c.Store, key, size))
 	}
 }
 
@@ -96,10 +96,10 @@ func (c checked) check() wire.BucketCheck {
 }
 
 func testCheckCountsReplacedObject(c checked) {
-	c.put(bodySize, "a")
+	c.put(buckettest.BodySize, "a")
 	replace := sync.OnceFunc(func() {
-		c.put(bodySize, "a")
-		sweepAsOwner(c.T, c.Bucket)
+		c.put(buckettest.BodySize, "a")
+		buckettest.SweepAsOwner(c.T, c.Bucket)
 	})
 	c.beforeOpen(func(bodies.Section) error {
 		replace()
@@ -113,7 +113,7 @@ func testCheckCountsReplacedObject(c checked) {
 
 // A writer adds a key for each one that the check reads, so a check that followed them would never end.
 func testCheckLeavesOutNewKeys(c checked) {
-	c.put(bodySize, "key-000")
+	c.put(buckettest.BodySize, "key-000")
 	first, err := c.Stat(c.Context(), "key-000")
 	c.must(err)
 
@@ -121,7 +121,7 @@ func testCheckLeavesOutNewKeys(c checked) {
 	c.beforeOpen(func(bodies.Section) error {
 		if added++; added < 10 {
 			testkit.Until(c.T, "a later millisecond", testkit.Holds(func() bool { return time.Since(first.Created) > time.Millisecond }))
-			c.put(bodySize, objects.Key(fmt.Sprintf("key-%03d", added)))
+			c.put(buckettest.BodySize, objects.Key(fmt.Sprintf("key-%03d", added)))
 		}
 		return nil
 	})
@@ -160,7 +160,7 @@ func (c checked) wantError(what string, got, want error) {
 }
 
 func testReadMarks(c checked) {
-	c.put(bodySize, "a", "b")
+	c.put(buckettest.BodySize, "a", "b")
 	c.Damage(c.T, "a")
 	c.wantMarked()
 	c.wantError("the first read", c.read("a"), wire.ErrCorrupt)
@@ -180,14 +180,14 @@ func testReadMarks(c checked) {
 	c.wantError("put if absent", err, wire.ErrPrecondition)
 
 	page, err := c.List(c.Context(), objects.ListOptions{})
-	if err != nil || page.Objects[0].Size != bodySize || page.Objects[0].Modified.IsZero() {
+	if err != nil || page.Objects[0].Size != buckettest.BodySize || page.Objects[0].Modified.IsZero() {
 		c.Errorf("got %+v, %v; want the size and the time, by which recordings are trimmed", page, err)
 	}
 }
 
 func testMarkEnds(c checked) {
 	keys := []objects.Key{"deleted", "expired", "expired row", "large", "small"}
-	c.put(bodySize, "deleted", "expired", "large", "small")
+	c.put(buckettest.BodySize, "deleted", "expired", "large", "small")
 	c.put(10, "expired row")
 	c.exec("UPDATE data_table SET data = ?", "other data")
 	for _, key := range keys {
@@ -199,7 +199,7 @@ func testMarkEnds(c checked) {
 	c.wantMarked(keys...)
 
 	c.must(c.Delete(c.Context(), "deleted", objects.Condition{}))
-	c.put(bodySize, "large")
+	c.put(buckettest.BodySize, "large")
 	c.put(10, "small")
 	c.must(errors.Join(c.read("large"), c.read("small")))
 
@@ -213,10 +213,10 @@ func testMarkEnds(c checked) {
 }
 
 func testLateMark(c checked) {
-	c.put(bodySize, "a")
+	c.put(buckettest.BodySize, "a")
 	c.Damage(c.T, "a")
 
-	replace := sync.OnceFunc(func() { c.put(bodySize, "a") })
+	replace := sync.OnceFunc(func() { c.put(buckettest.BodySize, "a") })
 	c.beforeOpen(func(s bodies.Section) error {
 		if s.Doubt {
 			replace()
@@ -229,7 +229,7 @@ func testLateMark(c checked) {
 }
 
 func testUnseenIsNotMarked(c checked) {
-	c.put(bodySize, "a", "b", "c")
+	c.put(buckettest.BodySize, "a", "b", "c")
 	c.put(10, "small")
 
 	c.must(os.Rename(c.Dir.Path(), c.Dir.Path()+"-unmounted"))
@@ -278,7 +278,7 @@ func testSilentStore(c checked) {
 }
 
 func testCheckNamesAllKinds(c checked) {
-	c.put(bodySize, "bit", "gone", "intact", "metadata", "short", "sums")
+	c.put(buckettest.BodySize, "bit", "gone", "intact", "metadata", "short", "sums")
 	c.put(10, "row", "small")
 	c.put(0, "empty")
 
@@ -293,7 +293,7 @@ func testCheckNamesAllKinds(c checked) {
 
 	for range 2 {
 		report := c.check()
-		if report.Damaged != 6 || len(report.FirstDamaged) != 6 || report.Objects != 3 || report.Bytes != bodySize+10 || report.Strays != 0 {
+		if report.Damaged != 6 || len(report.FirstDamaged) != 6 || report.Objects != 3 || report.Bytes != buckettest.BodySize+10 || report.Strays != 0 {
 			c.Errorf("got %+v, want six damaged objects, three intact ones and no stray", report)
 		}
 		c.wantError("the report", report.Err(), wire.ErrCorrupt)
@@ -311,9 +311,9 @@ func testCheckNamesAllKinds(c checked) {
 }
 
 func testStrays(c checked) {
-	c.put(bodySize, "kept", "deleted")
+	c.put(buckettest.BodySize, "kept", "deleted")
 	c.must(c.Delete(c.Context(), "deleted", objects.Condition{}))
-	_, err := c.Store.Hidden().Put(c.Context(), "part", bytes.NewReader(make([]byte, bodySize)), objects.PutOptions{TTL: time.Hour})
+	_, err := c.Store.Hidden().Put(c.Context(), "part", bytes.NewReader(make([]byte, buckettest.BodySize)), objects.PutOptions{TTL: time.Hour})
 	c.must(err)
 
 	strays := []string{filepath.Join(c.Dir.Path(), "00", strings.Repeat("0", 32)), filepath.Join(c.Dir.Path(), "ff", "notes")}
@@ -322,12 +322,12 @@ func testStrays(c checked) {
 	}
 
 	var report wire.BucketCheck
-	c.hooks.write = func(write func() error) error {
+	c.hooks.OnWrite = func(write func() error) error {
 		err := write()
 		report = c.check()
 		return err
 	}
-	c.put(bodySize, "on its way")
+	c.put(buckettest.BodySize, "on its way")
 
 	if !slices.Equal(report.FirstStrays, strays) || report.Strays != 2 || report.StrayBytes != 10 || report.Err() != nil {
 		c.Errorf("got %+v, want only the strays %q", report, strays)
@@ -338,7 +338,7 @@ func testStrays(c checked) {
 }
 
 func testRecount(c checked) {
-	c.put(bodySize, "damaged")
+	c.put(buckettest.BodySize, "damaged")
 	c.put(10, "small")
 	c.DamageMetadata(c.T, "damaged")
 	c.must(c.Delete(c.Context(), "damaged", objects.Condition{}))
@@ -394,7 +394,7 @@ func testSlowPace(c checked) {
 }
 
 func testSlowFaults(c checked) {
-	c.put(bodySize, "a", "b", "c")
+	c.put(buckettest.BodySize, "a", "b", "c")
 	c.Damage(c.T, "c")
 
 	unreadable := c.NameOf(c.T, "a")

@@ -1,4 +1,4 @@
-package buckets_test
+package members_test
 
 import (
 	"bytes"
@@ -30,7 +30,7 @@ const (
 func TestMembersSurviveOneFaultAtATime(t *testing.T) {
 	testkit.Slow(t)
 	t.Setenv("FRAMEDB_TEST_ENGINE", "mariadb")
-	database, random := startDatabase(t), testkit.Random(t)
+	database, random := buckettest.StartDatabase(t), testkit.Random(t)
 
 	testkit.Repeat(t, func(t *testing.T) {
 		m := &membersModel{trio: newTrio(t, database), random: random}
