@@ -117,7 +117,7 @@ func (c *Config) storageDriver(row *wire.PersistentInstance) deploy.StorageDrive
 	switch {
 	case row.External != nil:
 		return c.Storage.External
-	case row.InAgentPod() || row.HasCopies():
+	case row.InAgentPod() || row.Layout().HasCopies:
 		return c.nodeStorageDriver()
 	}
 	return c.Storage.Driver

@@ -80,7 +80,7 @@ func (b bindings) persistent(p *wire.PersistentInstance) item {
 		isHandedOver := p.Move != nil && p.Move.Stage == wire.MoveChecking
 		i.isAtHome = i.owner == i.node && (p.Status.Adoption == "" || isHandedOver) && !i.removing()
 	}
-	if i.node != "" || p.InAgentPod() || (b.storage && p.External == nil && !p.HasCopies()) {
+	if i.node != "" || p.InAgentPod() || (b.storage && p.External == nil && !p.Layout().HasCopies) {
 		i.binding, i.waits = pinned, true
 	}
 	return i

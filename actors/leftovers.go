@@ -80,7 +80,7 @@ func (a *Actors) remove(ctx context.Context, l state.Leftover) error {
 // bucket's folder is only stopped.
 func (a *Actors) removeStorage(ctx context.Context, id wire.FrameDBID) error {
 	// An instance that is getting further copies may still have its only one here.
-	if row, found := a.cfg.Store.View().Persistent(id); found && row.HasCopies() && row.Status.Phase != wire.PhaseRemoving {
+	if row, found := a.cfg.Store.View().Persistent(id); found && row.Layout().HasCopies && row.Status.Phase != wire.PhaseRemoving {
 		return nil
 	}
 

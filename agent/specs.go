@@ -58,7 +58,7 @@ func (s specs) checkDatabase(spec *wire.StorageSpec) error {
 		return nil
 	}
 
-	mayUseSQLite := spec.Bodies != nil && len(spec.Parameters.TiDB) == 0
+	mayUseSQLite := spec.Layout().IsBucket() && len(spec.Parameters.TiDB) == 0
 	if mayUseSQLite && config.PrefersSQLite(&a.cfg, a.sqlite.HasMariaDB()) {
 		return nil
 	}

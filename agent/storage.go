@@ -100,7 +100,7 @@ func (s sweeper) sweep(ctx context.Context, id wire.FrameDBID, ages objects.Swee
 	ages.Limit = &objects.SweepLimit{Trusts: trusts}
 	swept, err := s.pool.Store(id).Sweep(ctx, ages)
 
-	if row, found := s.view().Persistent(id); found && row.Bodies != nil && !errors.Is(err, wire.ErrUnavailable) {
+	if row, found := s.view().Persistent(id); found && row.Layout().IsBucket() && !errors.Is(err, wire.ErrUnavailable) {
 		err = cmp.Or(err, s.fences.LiftLeftover(ctx, id))
 	}
 

@@ -302,7 +302,7 @@ func (c *Client) locateStorage(ctx context.Context, row *wire.PersistentInstance
 	switch {
 	case row.Status.Phase == wire.PhaseRemoving:
 		return pool.Place{}, withFrameDBField(wire.Errorf(wire.CodeConflict, "instance %q is being removed", row.ID))
-	case row.Bodies != nil:
+	case row.Layout().IsBucket():
 		refusal := wire.Errorf(wire.CodeForbidden, "%q is a bucket now: call Objects again", row.ID)
 		return pool.Place{}, indirectError{error: refusal, isBucket: true}
 	case err != nil || u.Host == "":

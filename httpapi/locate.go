@@ -89,7 +89,7 @@ func (l Locator) storage(v *state.View, p *wire.PersistentInstance) (pool.Place,
 	if isEmbedded {
 		place.File = u.Path
 	}
-	if p.Status.Node == l.Node && !p.HasCopies() { // a member takes over the port of a single copy, but not its socket
+	if p.Status.Node == l.Node && !p.Layout().HasCopies { // a member takes over the port of a single copy, but not its socket
 		place.Socket = p.Status.Socket
 	}
 	return place, nil

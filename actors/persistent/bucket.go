@@ -11,7 +11,7 @@ import (
 
 // isBucket reports whether the instance has bodies that this actor must prepare, probe and remove.
 func (w *worker) isBucket(row *wire.PersistentInstance) bool {
-	return row.Bodies != nil && w.cfg.Buckets != nil
+	return row.Layout().IsBucket() && w.cfg.Buckets != nil
 }
 
 // isIdle reports whether a round may be left out, because it would only open the database.

@@ -58,8 +58,8 @@ func (copiesDriver) ApplyStorage(context.Context, wire.FrameDBID, wire.StorageSp
 
 // hasMembers is false for the removal of a bucket that was about to get its copies.
 func hasMembers(row *wire.PersistentInstance) bool {
-	isSingle := row.Status.Phase == wire.PhaseRemoving && row.Bodies != nil && row.Bodies.Node != ""
-	return row.HasCopies() && !isSingle
+	isSingle := row.Status.Phase == wire.PhaseRemoving && row.Layout().Kind == wire.FilesOnNode
+	return row.Layout().HasCopies && !isSingle
 }
 
 // disposeOfMembers is dispose for three copies. The members delete their own files, but only after the

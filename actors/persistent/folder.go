@@ -160,7 +160,7 @@ func (w *worker) stop(ctx context.Context) error {
 
 // keepsFolder reports whether a removal must leave a bucket as it is, so that it can be adopted.
 func keepsFolder(row *wire.PersistentInstance) bool {
-	return row.Bodies != nil && row.Bodies.Node != "" && (row.Status.KeepData || row.Status.Adoption != "")
+	return row.Layout().Kind == wire.FilesOnNode && (row.Status.KeepData || row.Status.Adoption != "")
 }
 
 // dispose deletes what a removal may delete, and stops the rest.

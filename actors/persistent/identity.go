@@ -22,7 +22,7 @@ func isForeign(row *wire.PersistentInstance, data deploy.StorageData) bool {
 		return false
 	case data.Bucket == deploy.UnknownBucket:
 		// A bucket asks the stamp. An instance that an earlier version has started on this data goes on.
-		return row.Bodies == nil && row.Status.ObservedGeneration == 0
+		return !row.Layout().IsBucket() && row.Status.ObservedGeneration == 0
 	}
 	return row.Bodies == nil || data.Bucket != row.Bodies.Identity
 }
@@ -35,7 +35,7 @@ func (p *planner) foreignStatus() wire.StorageStatus {
 // whyForeign returns the reason with its remedy.
 func whyForeign(row *wire.PersistentInstance, data deploy.StorageData) string {
 	remedy := "Remove this one, which deletes none of that data, and choose another name"
-	if row.Bodies != nil && row.Status.ObservedGeneration > 0 {
+	if row.Layout().IsBucket() && row.Status.ObservedGeneration > 0 {
 		remedy = bodies.RemedyForReplacedDatabase
 	}
 	return fmt.Sprintf("%s has the database of another bucket with this name, as after the Raft log was lost or restored. %s",
@@ -81,7 +81,7 @@ func (w *worker) fateOf(ctx context.Context, row *wire.PersistentInstance, secre
 	switch {
 	case seen.Data.Place == "":
 		return buckets.Delete
-	case isForeign(row, seen.Data), row.Bodies == nil && seen.Data.Bucket != "":
+	case isForeign(row, seen.Data), !row.Layout().IsBucket() && seen.Data.Bucket != "":
 		return buckets.Keep
 	case w.cfg.Buckets == nil:
 		return buckets.Delete

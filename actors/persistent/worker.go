@@ -93,7 +93,7 @@ func needsNoPause(in *Input, after Past, isEmbedded func() bool) bool {
 	if in.Row.Status.ObservedGeneration != 0 {
 		return false
 	}
-	return after.Prepared > in.Past.Prepared || (after.Applied > in.Past.Applied && in.Row.Bodies != nil && isEmbedded())
+	return after.Prepared > in.Past.Prepared || (after.Applied > in.Past.Applied && in.Row.Layout().IsBucket() && isEmbedded())
 }
 
 func (w *worker) isEmbedded(ctx context.Context) bool {

@@ -66,7 +66,7 @@ func (u *UnsavedResults) Run(ctx context.Context) {
 
 // needsBackups leaves out an external database, whose copies FrameDB cannot count.
 func (u *UnsavedResults) needsBackups(p *wire.PersistentInstance) bool {
-	return p.Bodies != nil && p.External == nil && p.Backup == nil && p.Status.Owner == u.Node && findings.Answers(p)
+	return p.Layout().IsBucket() && p.External == nil && p.Backup == nil && p.Status.Owner == u.Node && findings.Answers(p)
 }
 
 func (u *UnsavedResults) Look(ctx context.Context, now time.Time) {

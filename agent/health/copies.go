@@ -14,7 +14,7 @@ import (
 // measuringNode returns the node that tells an instance how much it may write. Of three copies, only the
 // active member has the table for that, because Galera does not copy it.
 func measuringNode(p *wire.PersistentInstance) wire.NodeName {
-	if !p.HasCopies() {
+	if !p.Layout().HasCopies {
 		return p.Status.Owner
 	}
 
@@ -79,5 +79,5 @@ func fullMemberFinding(p *wire.PersistentInstance, node wire.NodeName) wire.Find
 	return wire.Finding{Grade: wire.GradeWarning, Check: findings.Disk, Node: node, Storage: p.ID,
 		What:    fmt.Sprintf("%s will soon refuse puts: the disk of node %s is full, and its database is using up storage_min_free", findings.NameOf(p), node),
 		Remedy:  "Free some space on that node, or move its copy.",
-		Command: copies.MoveCommand(p.ID, p.Bodies != nil, node)}
+		Command: copies.MoveCommand(p.ID, p.Layout().IsBucket(), node)}
 }

@@ -279,7 +279,7 @@ func crashFindings(node wire.NodeName, crashes []crashlog.Crash) (list []wire.Fi
 func (n *Parts) DamageFindings() []wire.Finding {
 	unlessBucket := func(id wire.FrameDBID) (*wire.PersistentInstance, bool) {
 		p, exists := n.Store.View().Persistent(id)
-		return p, exists && p.Bodies == nil
+		return p, exists && !p.Layout().IsBucket()
 	}
 
 	list := n.Damaged.Findings(unlessBucket, n.Backups.Targets())

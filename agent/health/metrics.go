@@ -50,7 +50,7 @@ func (n *Parts) collectFrameDBs(out gauges) {
 	for _, p := range view.PersistentInstances() {
 		storage += oneIf(p.Status.Phase == wire.PhaseDegraded)
 		backups += oneIf(p.Status.BackupReason != "")
-		if p.HasCopies() && p.Status.Phase != wire.PhaseRemoving {
+		if p.Layout().HasCopies && p.Status.Phase != wire.PhaseRemoving {
 			copies += float64(p.Copies - p.Status.CompleteCopies)
 		}
 	}

@@ -137,7 +137,7 @@ func (s *Sizes) Collect(ch chan<- prometheus.Metric) {
 
 // sizeLimit returns 0 for a bucket without a size, and for an external database.
 func sizeLimit(p *wire.PersistentInstance) int64 {
-	if p.Bodies != nil || p.External != nil {
+	if p.Layout().IsBucket() || p.External != nil {
 		return buckets.Limit(p)
 	}
 	return int64(bytesOf(p.StorageSize))

@@ -92,13 +92,13 @@ func (s *SpaceMonitor) MeasureAll(ctx context.Context) {
 	}
 	var queries errgroup.Group
 	for i, p := range instances {
-		if measuringNode(p) != s.Node || !(findings.Answers(p) || p.HasCopies()) {
+		if measuringNode(p) != s.Node || !(findings.Answers(p) || p.Layout().HasCopies) {
 			continue
 		}
 		if hadRoom, _ := s.hadRoom.Load(p.ID); hadRoom == true && s.Buckets.IsIdle(p) && buckets.Limit(p) == 0 {
 			continue
 		}
-		if p.Bodies != nil {
+		if p.Layout().IsBucket() {
 			queries.Go(func() (err error) {
 				ofBuckets[i], err = s.measureBucket(ctx, p)
 				return err
@@ -106,7 +106,7 @@ func (s *SpaceMonitor) MeasureAll(ctx context.Context) {
 		}
 		if p.External == nil {
 			measure := s.measureVolumes
-			if s.Local || p.InAgentPod() || p.HasCopies() {
+			if s.Local || p.InAgentPod() || p.Layout().HasCopies {
 				measure = s.measure
 			}
 			queries.Go(func() (err error) {
@@ -147,7 +147,7 @@ func (s *SpaceMonitor) measure(ctx context.Context, p *wire.PersistentInstance) 
 	} else if len(disks) == copies.Count && disks[0].room() < minRoom {
 		found = append(found, fullMemberFinding(p, disks[0].node))
 	}
-	if p.Bodies != nil {
+	if p.Layout().IsBucket() {
 		return found, nil // its size is not that of its database
 	}
 	found = append(found, s.sizeAboveDisk(p)...)
@@ -213,7 +213,7 @@ func bytesOf(size string) float64 {
 
 // measureBucket returns the findings of a bucket that this node owns, apart from those of its database's disk.
 func (s *SpaceMonitor) measureBucket(ctx context.Context, p *wire.PersistentInstance) (found []wire.Finding, err error) {
-	if dir := s.Buckets.Folders().Dir(p); dir != nil && !p.HasFilesOnMembers() { // a member reports its own disk
+	if dir := s.Buckets.Folders().Dir(p); dir != nil && p.Layout().Kind != wire.FilesOnMembers { // a member reports its own disk
 		found = s.unwritable(p, dir.Path())
 		if room, err := dir.Room(); err == nil && room < minRoom {
 			found = append(found, wire.Finding{Grade: wire.GradeWrong, Check: findings.Disk, Node: s.Node, Storage: p.ID,

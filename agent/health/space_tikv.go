@@ -15,7 +15,7 @@ import (
 
 // Usage returns the bytes that an instance uses, and the bytes of objects that fit into it.
 func (s *SpaceMonitor) Usage(ctx context.Context, p *wire.PersistentInstance) (used, size float64, err error) {
-	if p.Bodies != nil {
+	if p.Layout().IsBucket() {
 		n, err := s.Objects.Usage(ctx, p.ID)
 		return float64(n), float64(buckets.Limit(p)), err
 	}

@@ -28,7 +28,7 @@ type Bodies struct {
 
 // InAgentPod reports whether the instance is a bucket on Kubernetes whose single database an agent runs.
 func (s *StorageSpec) InAgentPod() bool {
-	return s.Bodies != nil && s.Bodies.Engine == EngineMariaDB && !s.HasCopies()
+	return s.Bodies != nil && s.Bodies.Engine == EngineMariaDB && !s.Layout().HasCopies
 }
 
 // HasTiDBFields reports whether a spec without its defaults has a field that configures a TiDB cluster.

@@ -32,14 +32,6 @@ type MoveStorage struct {
 	Single bool `json:"single,omitempty"`
 }
 
-// HasCopies reports whether FrameDB keeps three copies of the instance, each on another node.
-func (s *StorageSpec) HasCopies() bool { return s.Copies > 1 }
-
-// HasFilesOnMembers reports whether the instance is a bucket whose three members each keep all bodies.
-func (s *StorageSpec) HasFilesOnMembers() bool {
-	return s.HasCopies() && s.Bodies != nil && s.Bodies.Node == "" && s.Bodies.Store == ""
-}
-
 // Addresses returns all addresses of a database that has several, separated by commas, and otherwise "".
 // StorageStatus.URL has the active one.
 func (p *PersistentInstance) Addresses() string {

@@ -298,7 +298,7 @@ var (
 // Validate returns an Error whose Field is the JSON name of the first invalid field. The
 // syntax of the backup schedule is left to the scheduler.
 func (s *StorageSpec) Validate() error {
-	if err := s.NodeTag.Validate(); err != nil && (s.NodeTag != "" || s.Bodies == nil) {
+	if err := s.NodeTag.Validate(); err != nil && (s.NodeTag != "" || !s.Layout().IsBucket()) {
 		return InField("node_tag", err)
 	}
 	if !quantity.MatchString(s.StorageSize) {

@@ -21,7 +21,7 @@ func CheckStorageSpec(driver string, old, spec *wire.StorageSpec) error {
 	if spec.Bodies != nil && spec.Bodies.Engine != "" && (spec.External != nil || driver != "kubernetes") {
 		return invalid("bodies.engine", "there is no choice, because the database is external or the deployment is not on Kubernetes: omit this field")
 	}
-	if spec.InAgentPod() || (spec.HasCopies() && driver == "kubernetes") {
+	if spec.InAgentPod() || (spec.Layout().HasCopies && driver == "kubernetes") {
 		if !spec.Kubernetes.IsZero() {
 			return invalid("kubernetes", "it has no pods, because its database runs in an agent's pod: omit this field")
 		}
@@ -33,7 +33,7 @@ func CheckStorageSpec(driver string, old, spec *wire.StorageSpec) error {
 		}
 		return nil
 	}
-	if spec.NodeTag == "" && spec.Bodies != nil {
+	if spec.NodeTag == "" && spec.Layout().IsBucket() {
 		return invalid("node_tag", "a bucket on TiDB needs a tag for its pods: label nodes with framedb=TAG, and give that tag")
 	}
 	if _, err := parseStoragePods(&spec.Kubernetes); err != nil || old == nil {

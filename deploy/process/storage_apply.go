@@ -184,7 +184,7 @@ func (a *storageApply) prepare(ctx context.Context) error {
 		if err := a.ensureFolderPort(ctx, file.Host, &file.Port); err != nil {
 			return err
 		}
-	} else if !file.Born || file.Port == 0 || (isMoved && a.spec.Bodies != nil) {
+	} else if !file.Born || file.Port == 0 || (isMoved && a.spec.Layout().IsBucket()) {
 		if err := a.ensurePort(ctx, file.Host, a.s.server(), &file.Port, a.cfg.BaseStoragePort); err != nil {
 			return err
 		}

@@ -12,7 +12,7 @@ const loopback = "127.0.0.1"
 // hostOf returns the address at which a database should listen. Programs connect to an instance that
 // is not a bucket, perhaps from other machines. Only agents connect to a bucket's.
 func (d *Driver) hostOf(spec *wire.StorageSpec) string {
-	if spec.Bodies != nil && d.cfg.LoopbackBuckets != nil && d.cfg.LoopbackBuckets() {
+	if spec.Layout().IsBucket() && d.cfg.LoopbackBuckets != nil && d.cfg.LoopbackBuckets() {
 		return loopback
 	}
 	return d.cfg.Host

@@ -89,7 +89,7 @@ func (m mariadb) config(s *storage, spec *wire.StorageSpec) ([]byte, error) {
 	for _, line := range mariadbDefaults {
 		fmt.Fprintln(&b, line)
 	}
-	if spec.Bodies == nil {
+	if !spec.Layout().IsBucket() {
 		b.WriteString(usePageCache)
 	}
 	if err := writeVariables(&b, spec.Parameters.TiDB, mariadbReserved); err != nil {

@@ -59,7 +59,7 @@ func (s *Service) admitAgent(c *gin.Context) (*wire.PersistentInstance, url.Valu
 	}
 
 	bucket, found := s.cfg.View().Persistent(id)
-	if !found || bucket.Bodies == nil || s.cfg.Buckets == nil {
+	if !found || !bucket.Layout().IsBucket() || s.cfg.Buckets == nil {
 		return nil, nil, wire.Errorf(wire.CodeUnavailable, "this agent knows no bucket %s", id)
 	}
 
@@ -142,7 +142,7 @@ func (s *Service) PutBody(c *gin.Context) (web.Reply, error) {
 
 	// The other members would never learn of this body, unless it is announced before they enlist.
 	isForSingleCopy := !req.query.Has(peers.QueryMember)
-	if isForSingleCopy && req.bucket.HasFilesOnMembers() && !copies.IsGrowing(s.cfg.View(), req.bucket) {
+	if isForSingleCopy && req.bucket.Layout().Kind == wire.FilesOnMembers && !copies.IsGrowing(s.cfg.View(), req.bucket) {
 		return web.Reply{}, wire.Errorf(wire.CodeConflict, "bucket %s has three copies now", req.bucket.ID)
 	}
 

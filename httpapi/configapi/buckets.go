@@ -15,7 +15,7 @@ import (
 func (s *Service) ListBuckets(c *gin.Context) (web.Reply, error) {
 	var rows []*wire.PersistentInstance
 	for _, p := range web.ScopeOf(c).AllowedStorage(s.cfg.Store.View().PersistentInstances()) {
-		if p.Bodies != nil {
+		if p.Layout().IsBucket() {
 			rows = append(rows, p)
 		}
 	}

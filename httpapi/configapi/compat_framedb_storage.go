@@ -154,7 +154,7 @@ const kubernetesDriver = "kubernetes"
 // storageURL returns the URL that the owner reported. On Kubernetes it falls back to the
 // URL that clients of the first FrameDB construct themselves and may compare.
 func (s *Compat) storageURL(p *wire.PersistentInstance) string {
-	if p.Status.URL == "" && p.External == nil && !p.InAgentPod() && !p.HasCopies() && s.cfg.Driver == kubernetesDriver {
+	if p.Status.URL == "" && p.External == nil && !p.InAgentPod() && !p.Layout().HasCopies && s.cfg.Driver == kubernetesDriver {
 		return fmt.Sprintf("mysql://%s.framedb-storage.svc.cluster.local:4000", p.ID)
 	}
 	return p.Status.URL

@@ -41,7 +41,7 @@ func (s *Service) credentialsOf(v *state.View, id wire.FrameDBID) (wire.Credenti
 		_, err := control.ClusterOf(v, "framedb_id", id)
 		return wire.Credentials{Password: s.cfg.Password}, err
 	}
-	if p.Bodies != nil {
+	if p.Layout().IsBucket() {
 		return wire.Credentials{}, wire.Errorf(wire.CodeForbidden, "%q is a bucket, whose database only agents open: use REST or S3. "+
 			"A Go program, framedb export and framedb apply need a version that knows buckets", id)
 	}

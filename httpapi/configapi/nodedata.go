@@ -42,7 +42,7 @@ func (s *Service) checkHasNoData(v *state.View, name wire.NodeName) error {
 
 	p := instances[0]
 	remedy := "framedb storage remove " + string(p.ID)
-	if p.Bodies != nil {
+	if p.Layout().IsBucket() {
 		remedy = "framedb bucket remove " + string(p.ID)
 	}
 	if of, found := recordingOnlyInto(v, p); found {

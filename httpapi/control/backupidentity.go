@@ -13,7 +13,7 @@ import (
 // another deployment. A bucket has an identity of its own, which survives an adoption. A cluster has none.
 func BackupIdentity(v *state.View, deployment string, id wire.FrameDBID) string {
 	p, found := v.Persistent(id)
-	if !found || p.Bodies != nil {
+	if !found || p.Layout().IsBucket() {
 		return v.BucketIdentity(id)
 	}
 

@@ -131,7 +131,7 @@ func (s *Service) folderToAdopt(name wire.FrameDBID, former *wire.PersistentInst
 	if err := s.checkLastMember(former, in); err != nil {
 		return folders.Folder{}, err
 	}
-	if former.Bodies == nil || former.Bodies.Store != "" {
+	if kind := former.Layout().Kind; kind == wire.RowsOnly || kind == wire.FilesInStore {
 		return folders.Folder{}, wire.InField("name", wire.Errorf(wire.CodeAlreadyExists,
 			"%s exists already, and is not a bucket on a node: copy the objects that you need elsewhere, remove it, and adopt the folder then", name))
 	}
@@ -157,7 +157,7 @@ func (s *Service) folderToAdopt(name wire.FrameDBID, former *wire.PersistentInst
 // checkLastMember refuses to turn a member into a bucket with one copy while the others could still serve.
 func (s *Service) checkLastMember(former *wire.PersistentInstance, in wire.AdoptBucket) error {
 	for _, m := range former.Members {
-		if former.HasFilesOnMembers() && m.Node != in.Node && s.Alive(m.Node) {
+		if former.Layout().Kind == wire.FilesOnMembers && m.Node != in.Node && s.Alive(m.Node) {
 			return wire.Errorf(wire.CodeConflict, "bucket %s has three copies, and the one on node %s is alive. To replace a damaged copy, run %s --to %s",
 				former.ID, m.Node, copies.MoveCommand(former.ID, true, in.Node), in.Node)
 		}
@@ -269,7 +269,7 @@ func (s *Service) describeAdopted(name wire.FrameDBID, former *wire.PersistentIn
 // placeAdopted puts the spec of a command on this node, and applies the request's changes.
 func (s *Service) placeAdopted(v *state.View, cmd *state.AdoptBucket, in wire.AdoptBucket) error {
 	bodies := *cmd.Spec.Bodies
-	isDescribed := bodies.Node != "" || cmd.Spec.HasCopies()
+	isDescribed := bodies.Node != "" || cmd.Spec.Layout().HasCopies
 	bodies.Node = s.cfg.Node
 	cmd.Spec.Bodies, cmd.Spec.Copies = &bodies, 0
 
@@ -321,7 +321,7 @@ func (s *Service) adoptedLinks(c *gin.Context, described *folders.Description) [
 // removalOf returns the command that removes an instance. old is nil if this agent does not know it.
 func (s *Service) removalOf(id wire.FrameDBID, old *wire.PersistentInstance, keepData bool) (state.RemoveStorage, error) {
 	cmd := state.RemoveStorage{ID: id, KeepData: keepData}
-	if !keepData || old == nil || old.Bodies == nil || old.Bodies.Node == "" || old.External != nil {
+	if !keepData || old == nil || old.Layout().Kind != wire.FilesOnNode || old.External != nil {
 		return cmd, nil
 	}
 

@@ -42,7 +42,7 @@ func (s *Service) BucketsNamed(c *gin.Context, name wire.FrameDBID) ([]*wire.Per
 	switch {
 	case !found:
 		return nil, wire.Errorf(wire.CodeNotFound, "bucket %q is unknown; framedb bucket list shows the buckets", name)
-	case row.Bodies == nil:
+	case !row.Layout().IsBucket():
 		return nil, wire.Errorf(wire.CodeConflict, "persistent instance %q is not a bucket: framedb storage --help lists its commands", name)
 	}
 	return []*wire.PersistentInstance{row}, nil
@@ -51,9 +51,9 @@ func (s *Service) BucketsNamed(c *gin.Context, name wire.FrameDBID) ([]*wire.Per
 // BucketOf describes a row that has Bodies.
 func BucketOf(p *wire.PersistentInstance) wire.Bucket {
 	b := wire.Bucket{PersistentInstance: *p}
-	if p.HasCopies() {
+	if p.Layout().HasCopies {
 		b.Copies = p.Copies
-	} else if p.Bodies.Store == "" || (p.External == nil && p.Replicas.TiKV < 2) {
+	} else if p.Layout().Kind != wire.FilesInStore || (p.External == nil && p.Replicas.TiKV < 2) {
 		b.Copies = 1
 	}
 
@@ -259,7 +259,7 @@ func errSharedDatabase() error {
 
 // keepDatabase lets the new addresses of a bucket lead to its database, which is not the default one.
 func keepDatabase(old *wire.PersistentInstance, in *wire.UpdateStorage) {
-	if old.Bodies == nil || old.External == nil || in.External == nil {
+	if !old.Layout().IsBucket() || old.External == nil || in.External == nil {
 		return
 	}
 

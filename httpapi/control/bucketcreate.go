@@ -50,7 +50,7 @@ func (s *Service) CreateBuckets(c *gin.Context, in wire.CreateBucket) (result wi
 	}
 
 	created, err := s.proposeBuckets(c, &in, missing)
-	if old, found := v.Persistent(in.Name); found && old.Bodies != nil && wire.CodeOf(err) == wire.CodeAlreadyExists {
+	if old, found := v.Persistent(in.Name); found && old.Layout().IsBucket() && wire.CodeOf(err) == wire.CodeAlreadyExists {
 		return result, wire.InField("name", wire.Errorf(wire.CodeAlreadyExists,
 			"bucket %q exists already: give another name, or change it with framedb bucket update %[1]s", in.Name))
 	}

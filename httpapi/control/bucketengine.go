@@ -22,7 +22,7 @@ func (s *Service) chooseEngine(spec *wire.StorageSpec) {
 
 	bodies := *spec.Bodies
 	bodies.Engine = wire.EngineMariaDB
-	if spec.HasTiDBFields() && !spec.HasCopies() {
+	if spec.HasTiDBFields() && !spec.Layout().HasCopies {
 		bodies.Engine = wire.EngineTiDB
 	}
 	spec.Bodies = &bodies
@@ -46,7 +46,7 @@ func (s *Service) inheritEngine(v *state.View, in *wire.CreateBucket) {
 
 // completeEngine spells the engine as the store does, and refuses a database that an agent could not run.
 func (s *Service) completeEngine(v *state.View, cmd *state.CreateStorage) error {
-	if cmd.Spec.HasCopies() {
+	if cmd.Spec.Layout().HasCopies {
 		return nil // checkCopies has looked at the nodes
 	}
 	if !cmd.Spec.InAgentPod() {

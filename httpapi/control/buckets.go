@@ -36,17 +36,17 @@ func (s *Service) completeBucket(ctx context.Context, v *state.View, cmd *state.
 	spec.Bodies, spec.Exclusive = &bodies, true
 	bodies.Identity = cmp.Or(bodies.Identity, newIdentity())
 
-	switch {
+	switch layout := spec.Layout(); {
 	case IsNameTaken(v, cmd.ID): // Raft refuses the name, or recognizes a retry
-	case bodies.Store != "":
+	case layout.Kind == wire.FilesInStore:
 		err = s.checkStore(ctx, bodies.Store)
-		if err == nil && spec.External == nil && bodies.Engine != wire.EngineTiDB && !spec.HasCopies() {
+		if err == nil && spec.External == nil && bodies.Engine != wire.EngineTiDB && !layout.HasCopies {
 			usable, _ := s.usableNodes(v, spec.NodeTag) // the owner's disk gets the database
 			err = checkTakesBuckets(v, spec.NodeTag, usable)
 		}
-	case spec.HasCopies() && bodies.Node != "":
+	case layout.Kind == wire.FilesOnNode && layout.HasCopies:
 		err = wire.InField("bodies.node", wire.Errorf(wire.CodeInvalidArgument, "three copies lie on three nodes of a tag: leave out node or copies"))
-	case !spec.HasCopies():
+	case !layout.HasCopies:
 		bodies.Node, err = s.nodeOfBucket(v, spec)
 	}
 	if err != nil {
@@ -72,7 +72,7 @@ func (s *Service) completeBucket(ctx context.Context, v *state.View, cmd *state.
 // instance that is no bucket neither writes nor reads one.
 func checkOwnDatabase(v *state.View, id wire.FrameDBID, spec *wire.StorageSpec) error {
 	for _, other := range v.PersistentInstances() {
-		hasBucket := spec.Bodies != nil || other.Bodies != nil
+		hasBucket := spec.Layout().IsBucket() || other.Layout().IsBucket()
 		if other.ID != id && hasBucket && samedb.Is(spec.External, other.External) {
 			return wire.InField("external.database", wire.Errorf(wire.CodeConflict,
 				"%q uses the database %q on that server, and a bucket needs one of its own: give another", other.ID, other.External.Database))
@@ -153,7 +153,7 @@ func (s *Service) nodeOfBucket(v *state.View, spec *wire.StorageSpec) (wire.Node
 
 	instances := map[wire.NodeName]int{}
 	for _, p := range v.PersistentInstances() {
-		if p.Bodies != nil && p.Bodies.Node != "" {
+		if p.Layout().Kind == wire.FilesOnNode {
 			instances[p.Bodies.Node]++
 		} else {
 			instances[p.Status.Node]++

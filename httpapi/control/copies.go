@@ -20,7 +20,7 @@ import (
 
 // checkCopies refuses a new instance whose three copies could not be made. spec has passed Validate.
 func (s *Service) checkCopies(v *state.View, spec *wire.StorageSpec) error {
-	if !spec.HasCopies() {
+	if !spec.Layout().HasCopies {
 		return nil
 	}
 	if s.cfg.CopyNodes == nil {
@@ -48,11 +48,11 @@ func (s *Service) checkCopies(v *state.View, spec *wire.StorageSpec) error {
 // checkCopiesUpdate is like checkCopies, for a change. The store refuses the way back to one copy.
 func (s *Service) checkCopiesUpdate(ctx context.Context, old *wire.PersistentInstance, spec *wire.StorageSpec) error {
 	switch {
-	case !spec.HasCopies():
+	case !spec.Layout().HasCopies:
 		return nil
-	case old.HasCopies():
+	case old.Layout().HasCopies:
 		return galera.CheckParameters(spec.Parameters.TiDB)
-	case s.onKubernetes() && old.Bodies == nil && old.External == nil:
+	case s.onKubernetes() && !old.Layout().IsBucket() && old.External == nil:
 		return wire.InField("copies", wire.Errorf(wire.CodeConflict, "persistent instance %q runs on TiDB: give it three TiKV servers (--tikv 3), "+
 			"or create another instance with --copies 3, and copy with framedb object cp %s/ NEW/", old.ID, old.ID))
 	}
@@ -73,7 +73,7 @@ func (s *Service) checkCopiesUpdate(ctx context.Context, old *wire.PersistentIns
 
 // checkRoomForFiles refuses to copy a bucket whose files do not fit on two further nodes.
 func (s *Service) checkRoomForFiles(ctx context.Context, v *state.View, old *wire.PersistentInstance) error {
-	if old.Bodies == nil || old.Bodies.Node == "" || old.Status.Phase != wire.PhaseReady { // the store refuses the last
+	if old.Layout().Kind != wire.FilesOnNode || old.Status.Phase != wire.PhaseReady { // the store refuses the last
 		return nil
 	}
 
@@ -104,7 +104,8 @@ func (s *Service) MoveStorage(c *gin.Context, id wire.FrameDBID, in wire.MoveSto
 	}
 	defer cancel()
 
-	if old, found := s.cfg.Store.View().Persistent(id); found && old.Bodies != nil && old.Bodies.Node != "" && !old.HasCopies() {
+	old, found := s.cfg.Store.View().Persistent(id)
+	if found && old.Layout().Kind == wire.FilesOnNode && !old.Layout().HasCopies {
 		return s.moveBucket(c, p, old, in)
 	}
 
@@ -138,7 +139,7 @@ func (s *Service) planMove(id wire.FrameDBID, in wire.MoveStorage) (cmd state.Se
 	switch {
 	case err != nil:
 		return cmd, err
-	case !row.HasCopies() || s.cfg.CopyNodes == nil:
+	case !row.Layout().HasCopies || s.cfg.CopyNodes == nil:
 		return cmd, wire.Errorf(wire.CodeConflict, "only a bucket on a node, and a member of three copies, can move, and %s is neither: "+
 			"give it three with --copies 3, or create another instance, and copy with framedb object cp", id)
 	case row.Status.Phase == wire.PhaseRemoving:

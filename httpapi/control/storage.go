@@ -203,7 +203,7 @@ func isSameInstance(a, b *wire.PersistentInstance) bool {
 
 // NounOf returns the noun of the command line for an instance.
 func NounOf(p *wire.PersistentInstance) string {
-	if p.Bodies != nil {
+	if p.Layout().IsBucket() {
 		return "bucket"
 	}
 	return "storage"

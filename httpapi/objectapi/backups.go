@@ -233,7 +233,7 @@ func (s *Service) RestoreBackup(c *gin.Context, in *wire.RestoreBackup) (web.Rep
 	opts := backup.RestoreOptions{Selection: selectionOf(in.Prefixes, in.Keys), Overwrite: in.Overwrite, IgnoreExpiry: in.IgnoreExpiry}
 	opts.Links, opts.Expiry = s.cfg.View().LinkFolders(to), s.cfg.View().ExpiryRules(to)
 	row, found := s.cfg.View().Persistent(to)
-	isBucket := found && row.Bodies != nil && s.cfg.Buckets != nil
+	isBucket := found && row.Layout().IsBucket() && s.cfg.Buckets != nil
 	if isBucket {
 		opts = backup.IntoBucket(opts, func(ctx context.Context, f func(bodies.Catalog) error) error {
 			return s.cfg.Buckets.Catalog(ctx, to, f)

@@ -60,7 +60,7 @@ func (s *Service) CheckBucket(c *gin.Context) (web.Reply, error) {
 		if isQuick {
 			return s.cfg.Buckets.Checks().CheckQuickly(ctx, f.bucket, progress)
 		}
-		if !f.bucket.HasCopies() || f.bucket.Bodies.Store == "" {
+		if layout := f.bucket.Layout(); layout.Kind != wire.FilesInStore || !layout.HasCopies {
 			return s.cfg.Buckets.Checks().Check(ctx, f.bucket, progress)
 		}
 		if isLocal {
@@ -81,7 +81,7 @@ func (s *Service) CheckBucket(c *gin.Context) (web.Reply, error) {
 				if err != nil {
 					report.Bucket, report.Incomplete = f.bucket.ID, wire.AsError(err).Message
 				}
-				if f.bucket.HasFilesOnMembers() {
+				if f.bucket.Layout().Kind == wire.FilesOnMembers {
 					report.Node = f.node
 				}
 
@@ -105,7 +105,7 @@ func (s *Service) foldersToCheck(buckets []*wire.PersistentInstance, isLocal boo
 		switch {
 		case isLocal:
 			folders = append(folders, bucketFolder{p, s.cfg.Node})
-		case p.HasFilesOnMembers() && len(p.Members) > 0:
+		case p.Layout().Kind == wire.FilesOnMembers && len(p.Members) > 0:
 			for _, m := range p.Members {
 				folders = append(folders, bucketFolder{p, m.Node})
 			}

@@ -139,7 +139,7 @@ func (g *batchGet) memoryOf(e bodies.Entry) int64 {
 
 func (s *Service) isBucket(id wire.FrameDBID) bool {
 	p, found := s.cfg.View().Persistent(id)
-	return found && p.Bodies != nil && s.cfg.Buckets != nil
+	return found && p.Layout().IsBucket() && s.cfg.Buckets != nil
 }
 
 // nextStep returns how many of the keys the next step takes, and the size of their objects.

@@ -70,7 +70,7 @@ func (g *Guard) measure(ctx context.Context, id wire.FrameDBID) (used, limit int
 			err = web.RetryableError(wire.CodeUnavailable, "cannot find out how full %s is: %v", id, err)
 		}
 		return used, limit, err
-	case p.Bodies != nil:
+	case p.Layout().IsBucket():
 		used, err = g.cfg.Usage(ctx, id)
 		return used, buckets.Limit(p), err
 	case p.External != nil:

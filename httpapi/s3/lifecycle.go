@@ -101,7 +101,7 @@ func (c *call) replaceRules(rules wire.ExpiryRules) error {
 	switch {
 	case len(c.rules) == 0:
 		return nil
-	case row.Bodies == nil:
+	case !row.Layout().IsBucket():
 		return notImplemented.errorf("%.80s is a cluster or a plain instance, and only a bucket has expiry rules: give its objects a TTL", c.bucket)
 	}
 	return c.cfg.Control.ChangeExpiry(c.ctx, row, c.rules)

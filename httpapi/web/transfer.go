@@ -42,10 +42,14 @@ func BufferMemory(length int64) int64 {
 // UploadMemory returns the memory that an upload into an instance needs. A negative length means unknown.
 func UploadMemory(v *state.View, into wire.FrameDBID, length int64) int64 {
 	p, isPersistent := v.Persistent(into)
-	switch {
-	case !isPersistent || p.Bodies == nil:
+	if !isPersistent {
 		return BufferMemory(length)
-	case p.Bodies.Store != "":
+	}
+
+	switch p.Layout().Kind {
+	case wire.RowsOnly:
+		return BufferMemory(length)
+	case wire.FilesInStore:
 		return min(BufferMemory(length), storeUploadMemory)
 	}
 	return min(BufferMemory(length), fileUploadMemory)

@@ -27,7 +27,7 @@ type Outcome struct {
 // Errors: those of the bucket.
 func (s *Service) OutcomesOf(ctx context.Context, id wire.FrameDBID, key objects.Key, scope Scope) ([]Outcome, error) {
 	all := []Outcome{}
-	if p, found := s.cfg.View().Persistent(id); !found || p.Bodies == nil {
+	if p, found := s.cfg.View().Persistent(id); !found || !p.Layout().IsBucket() {
 		return all, nil
 	}
 

@@ -151,7 +151,7 @@ func (s *Service) Members(id wire.FrameDBID) ([]*wire.PersistentInstance, error)
 	switch {
 	case len(members) == 0 && !isCluster:
 		return nil, wire.InField("bucket", wire.Errorf(wire.CodeNotFound, "bucket %q is unknown: framedb bucket list shows the buckets", id))
-	case len(members) == 0 || members[0].Bodies == nil:
+	case len(members) == 0 || !members[0].Layout().IsBucket():
 		return nil, wire.InField("bucket", wire.Errorf(wire.CodeInvalidArgument,
 			"%q is not a bucket, which a job needs: create one with framedb bucket create, and copy with framedb object cp", id))
 	}

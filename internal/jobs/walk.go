@@ -182,7 +182,7 @@ func taskOfObject(member *wire.PersistentInstance, in *bodies.Entry) schedule.Ta
 	if in.Linked {
 		t.IsLinked, t.Node = true, in.Node
 		t.InDirectory, t.Changed, t.Content = in.InDirectory, in.Changed, in.Content
-	} else if member.HasFilesOnMembers() {
+	} else if member.Layout().Kind == wire.FilesOnMembers {
 		for _, m := range member.Members {
 			t.Members = append(t.Members, m.Node)
 		}

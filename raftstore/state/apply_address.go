@@ -47,7 +47,7 @@ func hasFallbacks(row *wire.PersistentInstance) bool {
 func keepAddress(report *wire.StorageStatus, old *wire.PersistentInstance) {
 	report.AddressReason = ""
 	report.CompleteCopies, report.ForcedAt = old.Status.CompleteCopies, old.Status.ForcedAt
-	if hasFallbacks(old) || old.HasCopies() {
+	if hasFallbacks(old) || old.Layout().HasCopies {
 		report.URL, report.AddressReason = old.Status.URL, old.Status.AddressReason
 	}
 }

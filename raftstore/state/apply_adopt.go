@@ -69,7 +69,7 @@ func (c AdoptBucket) check(t *tx) error {
 	if err := c.Spec.Validate(); err != nil {
 		return err
 	}
-	if c.Spec.Bodies == nil || c.Spec.Bodies.Node == "" || c.Adoption == "" {
+	if c.Spec.Layout().Kind != wire.FilesOnNode || c.Adoption == "" {
 		return wire.Errorf(wire.CodeInvalidArgument, "only a bucket on a node can be adopted")
 	}
 	if err := t.mayOwn(c.Spec.Bodies.Node, owned{tag: c.Spec.NodeTag, phase: new(wire.PhaseCreating)}); err != nil {

@@ -12,7 +12,7 @@ func (t *tx) checkNewBucket(spec *wire.StorageSpec, password string) error {
 		return nil
 	}
 
-	if b.Identity == "" || (b.Node == "" && b.Store == "" && !spec.HasCopies()) {
+	if b.Identity == "" || spec.Layout().Kind == wire.FilesUnplaced {
 		return wire.InField("bodies", wire.Errorf(wire.CodeInvalidArgument, "it needs an identity, and a node or a store: retry"))
 	}
 	for _, other := range t.PersistentInstances() {
@@ -26,7 +26,7 @@ func (t *tx) checkNewBucket(spec *wire.StorageSpec, password string) error {
 // checkBucketUpdate gets the spec that results from an update.
 func checkBucketUpdate(c UpdateStorage, spec *wire.StorageSpec) error {
 	switch {
-	case spec.Bodies != nil:
+	case spec.Layout().IsBucket():
 		return checkBucketAccess(spec, c.Password)
 	case c.Bodies != nil:
 		return wire.InField("bodies", wire.Errorf(wire.CodeConflict, "persistent instance %q is not a bucket: create one, and copy with framedb object cp", c.ID))
@@ -84,7 +84,7 @@ func (t *tx) checkNotASet(name wire.FrameDBID) error {
 // unless its bucket can be adopted. That is the lesser evil once a removal is stuck.
 func checkKeepData(row *wire.PersistentInstance, isAdoptable bool) error {
 	switch {
-	case row.Bodies == nil:
+	case !row.Layout().IsBucket():
 		return wire.InField("keep_data", wire.Errorf(wire.CodeInvalidArgument, "persistent instance %q is not a bucket: leave it out", row.ID))
 	case row.External == nil && !isAdoptable && row.Status.Phase != wire.PhaseRemoving:
 		return wire.InField("keep_data", wire.Errorf(wire.CodeConflict, "the names of bucket %q are in a database of FrameDB's own, "+

@@ -62,7 +62,7 @@ func (ReportCopy) Type() CommandType { return "storage.copy" }
 // copiesOf returns an instance, and a copy of the row about its members.
 func (t *tx) copiesOf(id wire.FrameDBID, createIndex uint64) (*wire.PersistentInstance, Copies, error) {
 	row, found := t.Persistent(id)
-	if !found || row.CreateIndex != createIndex || !row.HasCopies() {
+	if !found || row.CreateIndex != createIndex || !row.Layout().HasCopies {
 		return nil, Copies{}, wire.Errorf(wire.CodeNotFound, "persistent instance %q with three copies is unknown", id)
 	}
 
@@ -80,9 +80,9 @@ func (t *tx) copiesOf(id wire.FrameDBID, createIndex uint64) (*wire.PersistentIn
 // changeCopies lets an instance grow from one copy to three, and refuses the way back.
 func (t *tx) changeCopies(old *wire.PersistentInstance, spec *wire.StorageSpec) error {
 	switch {
-	case old.HasCopies() == spec.HasCopies():
+	case old.Layout().HasCopies == spec.Layout().HasCopies:
 		return nil
-	case old.HasCopies():
+	case old.Layout().HasCopies:
 		return wire.InField("copies", wire.Errorf(wire.CodeConflict,
 			"persistent instance %q cannot go back to one copy: create another one, and copy with framedb object cp", old.ID))
 	case old.Move != nil:

@@ -41,7 +41,7 @@ func (RemoveLink) Type() CommandType { return "link.remove" }
 func (v *View) bucketsNamed(name wire.FrameDBID) (buckets []*wire.PersistentInstance, isSet bool) {
 	buckets = slices.Clone(v.BucketsOf(name))
 	isSet = len(buckets) > 0
-	if p, found := v.Persistent(name); found && p.Bodies != nil {
+	if p, found := v.Persistent(name); found && p.Layout().IsBucket() {
 		buckets = append(buckets, p)
 	}
 

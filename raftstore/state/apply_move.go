@@ -39,7 +39,7 @@ func (c MoveBucket) apply(t *tx) (any, error) {
 	if old.Move != nil {
 		was = *old.Move
 	}
-	if old.CreateIndex != c.CreateIndex || was.StageIndex != c.StageIndex || old.Bodies == nil || old.HasCopies() {
+	if old.CreateIndex != c.CreateIndex || was.StageIndex != c.StageIndex || !old.Layout().IsBucket() || old.Layout().HasCopies {
 		return nil, wire.Errorf(wire.CodeConflict, "bucket %q has just changed: look at framedb bucket list, and try again", c.ID)
 	}
 

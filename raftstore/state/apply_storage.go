@@ -88,7 +88,7 @@ func (c UpdateStorage) apply(t *tx) (any, error) {
 	if err := checkBucketUpdate(c, &spec); err != nil {
 		return nil, err
 	}
-	if c.Password != nil && spec.HasCopies() != old.HasCopies() {
+	if c.Password != nil && spec.Layout().HasCopies != old.Layout().HasCopies {
 		return nil, wire.InField("password", wire.Errorf(wire.CodeInvalidArgument, "change it in another request than copies"))
 	}
 	if err := t.changeCopies(old, &spec); err != nil {

@@ -71,7 +71,7 @@ func (w *Watcher) watches(row *wire.PersistentInstance) bool {
 	if row.External == nil || row.External.Fallbacks == "" {
 		return false
 	}
-	if row.Status.Phase == wire.PhaseRemoving && row.Bodies == nil { // a bucket's removal needs its database
+	if row.Status.Phase == wire.PhaseRemoving && !row.Layout().IsBucket() { // a bucket's removal needs its database
 		return false
 	}
 

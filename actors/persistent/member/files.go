@@ -14,7 +14,7 @@ func (m *member) keepFiles(ctx context.Context) { m.files.Run(ctx, m.bucketToKee
 func (m *member) bucketToKeep() *wire.PersistentInstance {
 	view := m.Store.View()
 	row, found := view.Persistent(m.folder.ID)
-	if !found || !row.HasFilesOnMembers() || row.Status.Phase == wire.PhaseRemoving {
+	if !found || row.Layout().Kind != wire.FilesOnMembers || row.Status.Phase == wire.PhaseRemoving {
 		return nil
 	}
 
@@ -26,7 +26,7 @@ func (m *member) bucketToKeep() *wire.PersistentInstance {
 }
 
 func (m *member) filesReport() copies.Files {
-	if !m.stored.Row.HasFilesOnMembers() {
+	if m.stored.Row.Layout().Kind != wire.FilesOnMembers {
 		return copies.Files{}
 	}
 	return m.files.Files()
@@ -36,7 +36,7 @@ func (m *member) filesReport() copies.Files {
 // just getting its copies runs in the folder.
 func (m *member) remove(ctx context.Context) error {
 	row := m.stored.Row
-	if err := m.Host.Remove(ctx, m.folder); err != nil || !row.HasFilesOnMembers() || row.Status.KeepData {
+	if err := m.Host.Remove(ctx, m.folder); err != nil || row.Layout().Kind != wire.FilesOnMembers || row.Status.KeepData {
 		return err
 	}
 	return m.files.Remove(row)

@@ -91,7 +91,7 @@ func (m *member) run(ctx context.Context) {
 // step observes, obeys and reports once. isDone says that the instance is gone.
 func (m *member) step(ctx context.Context, view *state.View) (isDone bool, err error) {
 	m.stored = copies.Stored{}
-	if row, found := view.Persistent(m.folder.ID); found && row.HasCopies() {
+	if row, found := view.Persistent(m.folder.ID); found && row.Layout().HasCopies {
 		if m.stored, err = copies.Load(view, row); err != nil {
 			return false, err
 		}
@@ -203,7 +203,7 @@ func (m *member) retire(ctx context.Context, view *state.View) error {
 	}
 
 	m.log.Info("deleting a member that was moved to another node", "dir", seen.Dir)
-	if m.stored.Row.HasFilesOnMembers() {
+	if m.stored.Row.Layout().Kind == wire.FilesOnMembers {
 		if err := m.files.Retire(ctx, m.stored.Row); err != nil {
 			return err
 		}

@@ -60,7 +60,7 @@ func (m *member) place(ctx context.Context, action copies.Action, notes galera.N
 	if row.Bodies != nil {
 		notes.Bucket = row.Bodies.Identity
 	}
-	if row.HasFilesOnMembers() {
+	if row.Layout().Kind == wire.FilesOnMembers {
 		if err := m.files.Place(row, action == copies.Adopt); err != nil {
 			return err
 		}
@@ -68,7 +68,7 @@ func (m *member) place(ctx context.Context, action copies.Action, notes galera.N
 
 	var err error
 	if action == copies.Adopt {
-		if row.Bodies != nil {
+		if row.Layout().IsBucket() {
 			m.Buckets.Moves().Drain(ctx, row)
 		}
 		err = m.Host.Adopt(ctx, m.folder, notes.Bucket)

@@ -171,7 +171,7 @@ func printDrained(ctx context.Context, s *command.Session, d drainOutput) error 
 
 	var work, stored, copies []wire.DrainItem
 	for _, item := range d.Staying {
-		hasCopies := func(p wire.PersistentInstance) bool { return p.ID == item.Instance && p.HasCopies() }
+		hasCopies := func(p wire.PersistentInstance) bool { return p.ID == item.Instance && p.Layout().HasCopies }
 		switch {
 		case item.Instance == "":
 			work = append(work, item)

@@ -38,7 +38,7 @@ func (s *Session) OpenObjects(ctx context.Context, id wire.FrameDBID) (ObjectSto
 	switch {
 	case errors.Is(err, wire.ErrForbidden):
 		return indirect, nil
-	case err == nil && row.Bodies != nil:
+	case err == nil && row.Layout().IsBucket():
 		s.noteOutage(&row)
 		return indirect, nil
 	case errors.Is(err, wire.ErrUnavailable), errors.Is(err, wire.ErrTimeout):

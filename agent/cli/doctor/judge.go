@@ -254,7 +254,9 @@ func (r *report) rights(f *facts) {
 
 func (r *report) operator(f *facts) {
 	k := f.kube
-	needs := slices.ContainsFunc(f.status.Storage, func(p wire.PersistentInstance) bool { return p.External == nil && !p.InAgentPod() && !p.HasCopies() })
+	needs := slices.ContainsFunc(f.status.Storage, func(p wire.PersistentInstance) bool {
+		return p.External == nil && !p.InAgentPod() && !p.Layout().HasCopies
+	})
 	switch {
 	case k.err != nil: // reported by rights
 	case k.operatorErr != nil:

@@ -107,7 +107,7 @@ func (d *Deployment) exportBuckets() (entries []bucket, notes []string) {
 	exported := map[wire.FrameDBID]bucket{}
 	for i := range d.storage {
 		p := &d.storage[i]
-		if p.Bodies == nil || p.Status.Phase == wire.PhaseRemoving {
+		if !p.Layout().IsBucket() || p.Status.Phase == wire.PhaseRemoving {
 			continue
 		}
 
@@ -135,7 +135,7 @@ func (d *Deployment) exportBuckets() (entries []bucket, notes []string) {
 
 // kindOf tells buckets from other persistent instances.
 func kindOf(p *wire.PersistentInstance) Kind {
-	if p.Bodies != nil {
+	if p.Layout().IsBucket() {
 		return KindBucket
 	}
 	return KindStorage

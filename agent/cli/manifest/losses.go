@@ -228,7 +228,7 @@ func storageRisks(id wire.FrameDBID, old, wanted wire.StorageSpec) (risks []risk
 			return quantity(n, "segment", "of recordings, of average size"), err
 		}})
 	}
-	if wanted.External == nil && wanted.Bodies == nil && wanted.Replicas.TiKV < old.Replicas.TiKV { // fewer volumes hold less, by an amount that only TiKV knows
+	if wanted.External == nil && !wanted.Layout().IsBucket() && wanted.Replicas.TiKV < old.Replicas.TiKV { // fewer volumes hold less, by an amount that only TiKV knows
 		risks = append(risks, risk{"replicas.tikv", func(ctx context.Context, inv *inventory) (string, error) {
 			if !slices.ContainsFunc(inv.live.storage, func(s wire.PersistentInstance) bool { return s.ID == id && s.Status.Engine == wire.EngineTiDB }) {
 				return "", nil

@@ -93,7 +93,7 @@ func (d *Deployment) readPasswords(ctx context.Context, c *client.Client) (err e
 	}
 	d.passwords = map[wire.FrameDBID]string{}
 	for _, s := range d.storage {
-		if s.Status.Phase == wire.PhaseRemoving || s.Bodies != nil {
+		if s.Status.Phase == wire.PhaseRemoving || s.Layout().IsBucket() {
 			continue
 		}
 		credentials, err := c.CredentialsOf(ctx, s.ID)
@@ -119,7 +119,7 @@ func (d *Deployment) Export() (m *Manifest, notes []string) {
 		}
 	}
 	for _, s := range d.storage {
-		if s.Status.Phase == wire.PhaseRemoving || s.Bodies != nil {
+		if s.Status.Phase == wire.PhaseRemoving || s.Layout().IsBucket() {
 			continue
 		}
 		entry := storage{ID: s.ID, StorageSpec: normalizeStorage(s.StorageSpec)}

@@ -232,7 +232,7 @@ func (p *planner) prune() {
 	}
 	for _, s := range p.live.storage {
 		var risks []risk
-		if s.External == nil || s.Bodies != nil { // the tables of an external database stay, but no files
+		if s.External == nil || s.Layout().IsBucket() { // the tables of an external database stay, but no files
 			risks = []risk{instanceRemoval}
 		}
 		remove(kindOf(&s), string(s.ID), risks, func(ctx context.Context, c *client.Client) error { return errorOf(c.RemoveStorage(ctx, s.ID, 0)) })

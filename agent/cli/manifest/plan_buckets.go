@@ -35,7 +35,7 @@ func (p *planner) planBuckets() {
 			}
 
 			s.Replicas.PD = cmp.Or(b.Replicas.PD, p.defaultPD(&s))
-			if old, exists := live[s.ID]; exists && old.Bodies != nil {
+			if old, exists := live[s.ID]; exists && old.Layout().IsBucket() {
 				p.updateBucket(e, b, normalizeStorage(old.StorageSpec), s)
 			} else if p.check(e, p.checkNewBucket(b)) {
 				p.createStorage(e, withDatabase(p.withoutTiDB(s), b, ""))
@@ -166,7 +166,7 @@ func (p *planner) updateBucket(e entry, b *bucket, old wire.StorageSpec, s stora
 		p.check(e, invalid("name", "a bucket outside the set has this name: give the set another"))
 	case wanted.Store != old.Bodies.Store && old.Bodies.Store != "":
 		p.check(e, invalid("store", "its files stay in the store %q: %s", old.Bodies.Store, remedy))
-	case old.HasFilesOnMembers() && wanted.Node != "":
+	case old.Layout().Kind == wire.FilesOnMembers && wanted.Node != "":
 		p.check(e, invalid("node", "its three copies lie on three nodes: omit this field"))
 	case wanted.Store != old.Bodies.Store || wanted.Node != old.Bodies.Node:
 		p.check(e, invalid("node", "its files stay on the node %q: %s", old.Bodies.Node, remedy))

@@ -130,7 +130,7 @@ func (p *planner) planStorage() {
 		if !p.check(e, inField("framedb_id", s.ID.Validate()), p.declare(e), checkNoBucket(s), s.Validate()) {
 			continue
 		}
-		if old, exists := live[s.ID]; exists && old.Bodies == nil {
+		if old, exists := live[s.ID]; exists && !old.Layout().IsBucket() {
 			p.updateStorage(e, normalizeStorage(old.StorageSpec), s)
 		} else {
 			p.createStorage(e, s)
@@ -210,10 +210,10 @@ func (p *planner) updateStorage(e entry, old wire.StorageSpec, s storage) {
 		p.check(e, invalid("external", "an instance cannot move to or from an external server: create another one, and copy the objects"))
 	}
 	p.check(e, kubernetes.CheckStorageSpec(p.live.driver, &old, &s.StorageSpec))
-	if old.HasCopies() && s.Copies == 1 {
+	if old.Layout().HasCopies && s.Copies == 1 {
 		p.check(e, invalid("copies", "an instance cannot go back to one copy: write 3, or omit this field"))
 	}
-	if !s.HasCopies() {
+	if !s.Layout().HasCopies {
 		s.Copies = old.Copies
 	}
 	values := changedValues(withoutRules(old), withoutRules(s.StorageSpec))
@@ -236,7 +236,7 @@ func (p *planner) updateStorage(e entry, old wire.StorageSpec, s storage) {
 	case missing:
 		p.note(e, invalid("password_file", "%v; the password stays as it is", s.passwordErr))
 	case s.PasswordFile == "" || !p.check(e, inField("password_file", s.passwordErr)):
-	case s.Bodies != nil:
+	case s.Layout().IsBucket():
 		p.note(e, invalid("password_file", "the password stays as it is, because only agents know it; to change it, use framedb bucket update"))
 	case !known:
 		p.note(e, invalid("password_file", "the password stays as it is, because it can be compared only on the agent's socket; to change it, use framedb storage password"))

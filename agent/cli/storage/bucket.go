@@ -38,7 +38,7 @@ func otherInstances(ctx context.Context, c *client.Client) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	stored = slices.DeleteFunc(stored, func(p wire.PersistentInstance) bool { return p.Bodies != nil })
+	stored = slices.DeleteFunc(stored, func(p wire.PersistentInstance) bool { return p.Layout().IsBucket() })
 
 	clusters, err := command.ClusterNames(ctx, c, "")
 	return append(command.NamesOf(stored, func(p wire.PersistentInstance) wire.FrameDBID { return p.ID }), clusters...), err
@@ -112,12 +112,14 @@ func knownCopies(b *wire.Bucket) string {
 }
 
 func placeOfBodies(p *wire.PersistentInstance) string {
-	switch {
-	case p.Bodies.Store != "":
+	switch p.Layout().Kind {
+	case wire.FilesInStore:
 		return "in store " + p.Bodies.Store
-	case p.Bodies.Node != "":
+	case wire.FilesOnNode:
 		return "on node " + string(p.Bodies.Node)
-	case len(p.Members) == 0:
+	}
+
+	if len(p.Members) == 0 {
 		return "on three nodes"
 	}
 	return "on nodes " + command.JoinSet(", ", command.NamesOf(p.Members, func(m wire.StorageMember) wire.NodeName { return m.Node })...)
@@ -138,11 +140,11 @@ func bucketState(b *wire.Bucket) string {
 // copiesNote says what has only one copy in a new bucket or set. It returns "" if nothing has.
 func copiesNote(b *wire.Bucket) string {
 	switch {
-	case b.Copies > 1 && b.Bodies.Store != "":
+	case b.Copies > 1 && b.Layout().Kind == wire.FilesInStore:
 		return fmt.Sprintf("the names and the small objects of %s have three copies; the large objects have as many as the store keeps", b.ID)
 	case b.Copies != 1:
 		return ""
-	case b.Bodies.Store != "":
+	case b.Layout().Kind == wire.FilesInStore:
 		return fmt.Sprintf("the store keeps the large objects of %s, but the names and the small objects have one copy; "+
 			"for three, use --copies 3", b.ID)
 	case b.Bodies.Set != "":

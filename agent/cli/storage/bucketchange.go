@@ -138,7 +138,7 @@ func createBucket(ctx context.Context, s *command.Session, create wire.CreateBuc
 
 // databaseNote returns "" unless a new bucket on a node is more than its one folder.
 func databaseNote(b *wire.Bucket) string {
-	isOutside := b.Bodies.Node != "" && b.External == nil && b.Status.Engine == wire.EngineMariaDB && !b.Status.InFolder
+	isOutside := b.Layout().Kind == wire.FilesOnNode && b.External == nil && b.Status.Engine == wire.EngineMariaDB && !b.Status.InFolder
 	if !isOutside || b.Status.Phase != wire.PhaseReady {
 		return ""
 	}
@@ -149,7 +149,7 @@ func databaseNote(b *wire.Bucket) string {
 
 // noteStore prints what `status` says about the store of a new bucket.
 func noteStore(ctx context.Context, s *command.Session, b *wire.Bucket) {
-	if b.Bodies.Store == "" {
+	if b.Layout().Kind != wire.FilesInStore {
 		return
 	}
 
@@ -276,13 +276,13 @@ func removeBuckets(ctx context.Context, s *command.Session, names []string) erro
 func keptNote(b *wire.Bucket) string {
 	note := fmt.Sprintf("the files of %s stay %s, in the folder %[1]s.%[3]s", b.ID, placeOfBodies(&b.PersistentInstance), b.Bodies.Identity)
 	switch {
-	case b.External != nil || b.Bodies.Store != "":
+	case b.External != nil || b.Layout().Kind == wire.FilesInStore:
 		note += ", and an external database stays too"
 	case !b.Status.InFolder:
 		note += fmt.Sprintf(", and its database in the data directory, as storage/%s", b.ID)
 	}
 
-	if b.Bodies.Store == "" {
+	if b.Layout().Kind != wire.FilesInStore {
 		note += fmt.Sprintf("; framedb bucket adopt %s brings it back", b.ID)
 	}
 	return note

@@ -157,10 +157,10 @@ func repairBucket(ctx context.Context, s *command.Session, name wire.FrameDBID, 
 // rebuildIfDamaged returns the report of a new or a recent rebuild, or nil if there is nothing to repair.
 func rebuildIfDamaged(ctx context.Context, s *command.Session, p *wire.PersistentInstance, wait time.Duration) (*wire.BucketRebuild, error) {
 	name := p.ID
-	if p.Bodies != nil && p.HasCopies() {
+	switch layout := p.Layout(); {
+	case layout.IsBucket() && layout.HasCopies:
 		return nil, wire.Errorf(wire.CodeConflict, "bucket %s has three copies: replace a damaged one with framedb bucket move %[1]s --from NODE --to NODE", name)
-	}
-	if p.Bodies == nil || p.Bodies.Node == "" || p.External != nil {
+	case layout.Kind != wire.FilesOnNode || p.External != nil:
 		return nil, wire.Errorf(wire.CodeConflict, "%s is not a bucket on a node with a database of FrameDB's own: "+
 			"repair its database with that server's tools, or restore a backup into a new bucket", name)
 	}

@@ -69,7 +69,7 @@ func readyServers(p *wire.PersistentInstance) string {
 	}
 
 	have, want := p.Status.Ready, p.Replicas
-	if p.HasCopies() || isSingleServer(p) {
+	if p.Layout().HasCopies || isSingleServer(p) {
 		ready, wanted := countServers(p)
 		return fmt.Sprintf("%d/%d", ready, wanted)
 	}
@@ -91,7 +91,7 @@ func oneCopyNote(p *wire.PersistentInstance) string {
 	switch {
 	case p.External != nil && asksForMore:
 		return fmt.Sprintf("%s is on an external database, which decides how many copies there are; --pd, --tikv and --tidb have no effect", p.ID)
-	case p.External != nil || p.HasCopies() || !isSingleServer(p):
+	case p.External != nil || p.Layout().HasCopies || !isSingleServer(p):
 		return ""
 	}
 
@@ -103,7 +103,7 @@ func oneCopyNote(p *wire.PersistentInstance) string {
 }
 
 func countServers(p *wire.PersistentInstance) (ready, wanted int) {
-	if p.HasCopies() {
+	if p.Layout().HasCopies {
 		return p.Status.CompleteCopies, p.Copies
 	}
 
@@ -134,14 +134,14 @@ func printStorage(s *command.Session, p *wire.PersistentInstance) {
 		if p.Status.AddressReason != "" {
 			t.Row("Down", p.Status.AddressReason)
 		}
-	} else if p.HasCopies() {
+	} else if p.Layout().HasCopies {
 		t.Row("Copies", readyServers(p))
-		if p.Bodies == nil {
+		if !p.Layout().IsBucket() {
 			t.Row("Size", p.StorageSize)
 		}
 	} else {
 		t.Row("Servers", fmt.Sprintf("%d PD, %d TiKV, %d TiDB requested; ready %s", p.Replicas.PD, p.Replicas.TiKV, p.Replicas.TiDB, readyServers(p)))
-		if p.Bodies == nil {
+		if !p.Layout().IsBucket() {
 			t.Row("Size", p.StorageSize+" per TiKV")
 		}
 	}
@@ -161,7 +161,7 @@ func printStorage(s *command.Session, p *wire.PersistentInstance) {
 	t.Row("Exclusive", command.OnOff(p.Exclusive))
 	t.Row("Backup", backupLine(p))
 	t.Row("Owner", p.Status.Owner)
-	if p.Bodies == nil {
+	if !p.Layout().IsBucket() {
 		t.Row("Password", "never shown; framedb storage password sets it, /v1/credentials on the agent's socket returns it")
 	} else {
 		t.Row("Password", "never shown; only agents open a bucket's database")

@@ -291,7 +291,7 @@ func keepConnection(cmd *cobra.Command, external *wire.ExternalStorage, old *wir
 	}
 
 	// The API keeps a bucket's database. It refuses to share the default one only if that is not named.
-	if !given("external-database") && old.Bodies == nil && old.External.Database != wire.DefaultDatabase {
+	if !given("external-database") && !old.Layout().IsBucket() && old.External.Database != wire.DefaultDatabase {
 		external.Database = old.External.Database
 	}
 
@@ -309,7 +309,7 @@ func updateStorage(ctx context.Context, s *command.Session, verb, id string, u w
 		return err
 	}
 
-	if p.Bodies != nil && u.StorageSize != nil {
+	if p.Layout().IsBucket() && u.StorageSize != nil {
 		s.Note("warning: %s is a bucket, so this sets only the size of its database's volumes on Kubernetes. "+
 			"To limit its objects, run framedb bucket update %[1]s --size %s", id, *u.StorageSize)
 	}

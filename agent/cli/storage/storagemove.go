@@ -34,7 +34,7 @@ func (fl *moveFlags) run(ctx context.Context, s *command.Session, group string, 
 	}
 
 	err = s.Print(p, func() {
-		if p.HasCopies() {
+		if p.Layout().HasCopies {
 			printMembers(s, &p)
 		} else {
 			fmt.Fprintf(s.Out, "%s is %s: %s\n", p.ID, placeOfBodies(&p), command.Printable(bucketState(&wire.Bucket{PersistentInstance: p})))

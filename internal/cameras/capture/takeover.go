@@ -21,7 +21,7 @@ func couldBeTakenOver(v *state.View, self wire.NodeName, source wire.SourceID) b
 	diskPins := registered && node.Driver == "process"
 
 	if p, found := v.Persistent(row.Target); found {
-		stays := p.InAgentPod() || (diskPins && p.External == nil && !p.HasCopies())
+		stays := p.InAgentPod() || (diskPins && p.External == nil && !p.Layout().HasCopies)
 		return !stays && slices.ContainsFunc(v.Nodes(), func(n *wire.Node) bool { return n.Name != self && p.MayRunOn(n) })
 	}
 

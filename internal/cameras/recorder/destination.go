@@ -97,7 +97,7 @@ func (r *Recorder) noteDetour(to destination) {
 // waitingFinding explains why the segments for a destination are not stored.
 func (r *Recorder) waitingFinding(p *wire.PersistentInstance, cause error) wire.Finding {
 	command := "framedb storage list"
-	if p.Bodies != nil {
+	if p.Layout().IsBucket() {
 		command = "framedb bucket list"
 	}
 

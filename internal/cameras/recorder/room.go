@@ -61,7 +61,7 @@ func (r *Recorder) makeRoom(ctx context.Context, s *segment, to destination, m *
 	if !gainsRoom(p) {
 		return
 	}
-	if p.Bodies != nil {
+	if p.Layout().IsBucket() {
 		m.delay = bucketRoomDelay
 	}
 
@@ -105,7 +105,7 @@ func roomFinding(p *wire.PersistentInstance, done recording.Trimmed) wire.Findin
 	f := wire.Finding{Grade: wire.GradeWarning, Notice: true, Storage: p.ID,
 		Remedy: "Free or enlarge the disk, or delete other objects of the instance.", Command: "framedb storage info " + string(p.ID)}
 	disk := fmt.Sprintf("the disk of persistent instance %s, whose --size is %s", p.ID, p.StorageSize)
-	if p.Bodies != nil {
+	if p.Layout().IsBucket() {
 		disk = "the disk of bucket " + string(p.ID)
 		f.Remedy, f.Command = "Free or enlarge the disk, delete other objects of the bucket, or lower --record-keep.", "framedb bucket list"
 	}

@@ -59,7 +59,7 @@ func (r *Recorder) trim(ctx context.Context, p *wire.PersistentInstance) error {
 	}
 
 	limit := min(size*trimAbove/100, 1<<62)
-	if p.Bodies != nil && used <= limit {
+	if p.Layout().IsBucket() && used <= limit {
 		return nil // a bucket's count is exact
 	}
 

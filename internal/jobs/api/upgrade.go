@@ -77,7 +77,7 @@ func (s *Service) Link(c *gin.Context) (web.Reply, error) {
 	}
 
 	row, found := s.cfg.View().Persistent(bucket)
-	if !found || row.Bodies == nil || s.cfg.Buckets == nil {
+	if !found || !row.Layout().IsBucket() || s.cfg.Buckets == nil {
 		return web.Reply{}, wire.Errorf(wire.CodeUnavailable, "this agent knows no bucket %s", bucket)
 	}
 

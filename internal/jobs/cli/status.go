@@ -32,7 +32,7 @@ func statusSection(ctx context.Context, s *command.Session, st *wire.Status) (sh
 }
 
 func fetchStatusJobs(ctx context.Context, s *command.Session, st *wire.Status) statusJobs {
-	isServingBucket := func(p wire.PersistentInstance) bool { return p.Bodies != nil && findings.Answers(&p) }
+	isServingBucket := func(p wire.PersistentInstance) bool { return p.Layout().IsBucket() && findings.Answers(&p) }
 	if !slices.ContainsFunc(st.Storage, isServingBucket) {
 		return statusJobs{}
 	}

@@ -92,7 +92,7 @@ func incompleteCopies(s *wire.Status, now time.Time) (list []wire.Finding) {
 
 // missingMembers has a finding for each incomplete member. Without a leader, nobody counts the copies.
 func missingMembers(s *wire.Status, p *wire.PersistentInstance) (list []wire.Finding) {
-	if p.Status.Phase == PhaseUnknown && p.HasCopies() && s.Leader == "" {
+	if p.Status.Phase == PhaseUnknown && p.Layout().HasCopies && s.Leader == "" {
 		return []wire.Finding{{Grade: wire.GradeWrong, Check: FrameDBs, Storage: p.ID, Command: "framedb storage info " + string(p.ID),
 			What:   fmt.Sprintf("%s may be unavailable: %s", NameOf(p), p.Status.Reason),
 			Remedy: "It needs two of its three nodes. Start the nodes that are down."}}

@@ -20,7 +20,7 @@ func DamagedDatabase(p *wire.PersistentInstance) wire.Finding {
 		What:   fmt.Sprintf("the database of bucket %s is damaged, so some of its objects cannot be read", p.ID),
 		Remedy: "Check its disk, and repair the bucket. " + WhatRepairKeeps + ".", Command: RepairCommand(p.ID)}
 
-	if p.External != nil || p.Bodies.Node == "" {
+	if p.External != nil || p.Layout().Kind != wire.FilesOnNode {
 		f.Remedy = "Repair the database with its own tools, and then check the bucket. " +
 			"Or back up what can be read with --skip-damaged, and restore that into a new bucket."
 		f.Command = "framedb bucket check " + string(p.ID)

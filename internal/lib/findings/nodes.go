@@ -19,9 +19,9 @@ const (
 // It returns "" if there is none.
 func NodeOfData(p *wire.PersistentInstance, driver string) wire.NodeName {
 	switch {
-	case p.Bodies != nil && p.Bodies.Node != "":
+	case p.Layout().Kind == wire.FilesOnNode:
 		return p.Bodies.Node
-	case p.External != nil || p.HasCopies() || hasPods(p, driver):
+	case p.External != nil || p.Layout().HasCopies || hasPods(p, driver):
 		return ""
 	}
 	return p.Status.Owner
@@ -29,7 +29,7 @@ func NodeOfData(p *wire.PersistentInstance, driver string) wire.NodeName {
 
 // hasPods reports whether an instance's database is a TiDB cluster on Kubernetes.
 func hasPods(p *wire.PersistentInstance, driver string) bool {
-	return driver == "kubernetes" && p.External == nil && !p.InAgentPod() && !p.HasCopies()
+	return driver == "kubernetes" && p.External == nil && !p.InAgentPod() && !p.Layout().HasCopies
 }
 
 // needsTag reports whether an instance depends on a node with its tag: for an owner, or for its pods.
@@ -97,7 +97,7 @@ func remedyForData(instances []*wire.PersistentInstance) (remedy, command string
 	remedy = fmt.Sprintf("Start it. It has the data of %s. If the node is gone for good, ", someIDs(instances))
 
 	for _, p := range instances {
-		if p.Bodies != nil && p.Bodies.Node != "" && p.Status.Engine != wire.EngineTiDB {
+		if p.Layout().Kind == wire.FilesOnNode && p.Status.Engine != wire.EngineTiDB {
 			remedy += "put its disk or a copy of a bucket's folder into another node, and adopt the bucket there."
 			return remedy, fmt.Sprintf("framedb bucket adopt %s --node NEW", p.ID)
 		}

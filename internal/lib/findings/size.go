@@ -24,7 +24,7 @@ func DoubleVolumes(p *wire.PersistentInstance) string {
 
 // NameOf returns the name of an instance together with its kind, such as "bucket archive".
 func NameOf(p *wire.PersistentInstance) string {
-	if p.Bodies != nil {
+	if p.Layout().IsBucket() {
 		return "bucket " + string(p.ID)
 	}
 	return "persistent instance " + string(p.ID)

@@ -33,7 +33,7 @@ func (d dirHome) Probe(context.Context) error            { return d.Dir.Probe() 
 
 // homeOf returns nil if the bodies are on another node. It does so too for members, which each have a Keeper.
 func (s *Service) homeOf(p *wire.PersistentInstance) (home, error) {
-	if p.Bodies.Store != "" {
+	if p.Layout().Kind == wire.FilesInStore {
 		return s.stores.FolderOf(p)
 	}
 	if dir := s.folders.Dir(p); dir != nil && !dir.IsMember() {

@@ -8,7 +8,7 @@ import (
 
 // MaxObjectSize returns the size of the largest object that an instance takes. p is nil for a cluster.
 func MaxObjectSize(p *wire.PersistentInstance) int64 {
-	if p == nil || p.Bodies == nil {
+	if p == nil || !p.Layout().IsBucket() {
 		return objects.MaxSize
 	}
 	return objects.MaxBucketSize
@@ -19,7 +19,7 @@ func CheckObjectSize(p *wire.PersistentInstance, size int64) error {
 	switch {
 	case size <= objects.MaxSize:
 		return nil
-	case p == nil || p.Bodies == nil:
+	case p == nil || !p.Layout().IsBucket():
 		return wire.Errorf(wire.CodeTooLarge, "an object has at most %s in this instance: use a bucket, which takes %s",
 			units.FormatSize(objects.MaxSize), units.FormatSize(objects.MaxBucketSize))
 	case size > objects.MaxBucketSize:

@@ -18,7 +18,7 @@ func (s *Service) Relink(
 	if s == nil || original.Linked || original.Size <= bodies.MaxInline {
 		return info, bodies.ErrNotRelinked
 	}
-	if p, found := s.cfg.View().Persistent(id); !found || p.Bodies == nil {
+	if p, found := s.cfg.View().Persistent(id); !found || !p.Layout().IsBucket() {
 		return info, bodies.ErrNotRelinked
 	}
 

@@ -95,7 +95,7 @@ type removal struct {
 }
 
 func (r *removal) run(ctx context.Context, database Database) error {
-	if r.row.Bodies.Store == "" && r.row.External == nil {
+	if r.row.Layout().Kind != wire.FilesInStore && r.row.External == nil {
 		return r.removeFiles()
 	}
 
@@ -120,7 +120,7 @@ func (r *removal) run(ctx context.Context, database Database) error {
 
 // withoutDatabase handles a database that was dropped by an earlier round, lost, or never the bucket's.
 func (r *removal) withoutDatabase(ctx context.Context) error {
-	if r.row.Bodies.Store == "" {
+	if r.row.Layout().Kind != wire.FilesInStore {
 		return r.removeFiles()
 	}
 
@@ -140,7 +140,7 @@ func (r *removal) withoutDatabase(ctx context.Context) error {
 
 func (r *removal) withDatabase(ctx context.Context, tables bodies.Tables, found bodies.Contents) error {
 	var err error
-	if r.row.Bodies.Store != "" {
+	if r.row.Layout().Kind == wire.FilesInStore {
 		err = r.emptyStore(ctx, tables, found)
 	} else if err = r.begin(ctx, tables); err == nil {
 		err = r.removeFiles()

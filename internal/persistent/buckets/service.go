@@ -178,11 +178,11 @@ func (s *Service) Bucket(p *wire.PersistentInstance) (*bodies.Bucket, error) {
 	bucket.CreateIndex = p.CreateIndex
 	s.checks.Attach(bucket)
 
-	if p.Bodies.Store == "" { // a store has no records, and each unused version would cost a request
+	if p.Layout().Kind != wire.FilesInStore { // a store has no records, and each unused version would cost a request
 		bucket.SpareLife = func() time.Duration { return spareLife }
 	}
 
-	if p.HasFilesOnMembers() {
+	if p.Layout().Kind == wire.FilesOnMembers {
 		return bucket, s.members.Attach(bucket, p)
 	}
 

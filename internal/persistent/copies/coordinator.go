@@ -85,7 +85,7 @@ func (c *Coordinator) Run(ctx context.Context) {
 // Instances returns the persistent instances that have three copies.
 func Instances(view *state.View) (rows []*wire.PersistentInstance) {
 	for _, row := range view.PersistentInstances() {
-		if row.HasCopies() {
+		if row.Layout().HasCopies {
 			rows = append(rows, row)
 		}
 	}

@@ -124,7 +124,7 @@ func Synced(row *wire.PersistentInstance) (n int) {
 // IsEnding reports whether the removal of an instance has come to its members. A bucket first deletes
 // its bodies in a store, which only its database knows.
 func IsEnding(row *wire.PersistentInstance) bool {
-	needsDatabase := row.Bodies != nil && row.Bodies.Store != "" && !row.Status.StoreEmptied && !row.Status.KeepData
+	needsDatabase := row.Layout().Kind == wire.FilesInStore && !row.Status.StoreEmptied && !row.Status.KeepData
 	return row.Status.Phase == wire.PhaseRemoving && !needsDatabase
 }
 
@@ -132,7 +132,7 @@ func IsEnding(row *wire.PersistentInstance) bool {
 func (n Nodes) Facts(view *state.View, s *Stored) Facts {
 	facts := Facts{
 		Reports: s.Reports, Alive: n.Alive, Recoveries: raftterm.Recoveries(n.RaftTerm), Now: time.Now(),
-		IsBucket: s.Row.Bodies != nil, HasFiles: s.Row.HasFilesOnMembers(),
+		IsBucket: s.Row.Layout().IsBucket(), HasFiles: s.Row.Layout().Kind == wire.FilesOnMembers,
 		Draining: map[wire.NodeName]bool{}, Lost: map[wire.NodeName]bool{}, Cramped: map[wire.NodeName]bool{},
 	}
 

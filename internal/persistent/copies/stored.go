@@ -49,7 +49,7 @@ func Load(view *state.View, row *wire.PersistentInstance) (Stored, error) {
 // single copy. No call may begin meanwhile, and those in progress may finish as on a single copy.
 func IsGrowing(view *state.View, row *wire.PersistentInstance) bool {
 	// These cases spare each call the decoding of the record.
-	if row.Bodies == nil || len(row.Members) == 0 || Synced(row) > 0 {
+	if !row.Layout().IsBucket() || len(row.Members) == 0 || Synced(row) > 0 {
 		return false
 	}
 

@@ -71,7 +71,7 @@ func (u *upkeep) look(ctx context.Context) {
 	u.standBy(ctx)
 
 	for _, p := range u.cfg.View().PersistentInstances() {
-		if p.Bodies == nil || !findings.Answers(p) || (u.cfg.IsIdle != nil && u.cfg.IsIdle(p)) {
+		if !p.Layout().IsBucket() || !findings.Answers(p) || (u.cfg.IsIdle != nil && u.cfg.IsIdle(p)) {
 			continue
 		}
 

@@ -53,7 +53,7 @@ func (r *drainReport) addCopies() {
 				continue
 			}
 
-			item := wire.DrainItem{Instance: in.ID, Command: copies.MoveCommand(in.ID, in.Bodies != nil, m.Node)}
+			item := wire.DrainItem{Instance: in.ID, Command: copies.MoveCommand(in.ID, in.Layout().IsBucket(), m.Node)}
 			item.Reason = "one of its three copies is on the node, which needs no move for a reboot"
 			if in.Status.CompleteCopies < in.Copies {
 				item.Reason = fmt.Sprintf("one of its three copies is on the node, and only %d are complete", in.Status.CompleteCopies)

@@ -117,7 +117,7 @@ func (s *Service) instances() (instances []recording.Instance) {
 		in := recording.Instance{ID: p.ID, Store: s.cfg.Objects.Store(p.ID), Patience: waitLimit}
 		if s.seemsDown(p) {
 			in.Patience = downTimeout
-			if p.Bodies != nil {
+			if p.Layout().IsBucket() {
 				in.ProbeAbove = bodies.MaxInline // its database may answer without its files
 			}
 		}
@@ -129,7 +129,7 @@ func (s *Service) instances() (instances []recording.Instance) {
 // seemsDown also asks gossip, because the phase of an instance stays as it was when its node dies.
 func (s *Service) seemsDown(p *wire.PersistentInstance) bool {
 	node := p.Status.Node
-	if p.Bodies != nil && p.Bodies.Node != "" {
+	if p.Layout().Kind == wire.FilesOnNode {
 		node = p.Bodies.Node
 	}
 	return p.Status.Phase != wire.PhaseReady || (node != "" && !s.cfg.Control.Alive(node))

@@ -105,7 +105,7 @@ func (s *Service) directoryAt(dir string) (wire.Directory, *wire.Link) {
 func (s *Service) isTakenForDirectory(name wire.FrameDBID) bool {
 	view := s.cfg.View()
 	if p, found := view.Persistent(name); found {
-		return p.Bodies == nil || len(p.Links) > 0 || p.Status.Phase == wire.PhaseRemoving
+		return !p.Layout().IsBucket() || len(p.Links) > 0 || p.Status.Phase == wire.PhaseRemoving
 	}
 	return control.IsNameTaken(view, name) || len(view.BucketsOf(name)) > 0
 }

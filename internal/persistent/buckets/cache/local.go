@@ -135,7 +135,7 @@ type localCall struct {
 
 // find looks up the object's current version.
 func (c *localCall) find(ctx context.Context) (err error) {
-	if p, found := c.cfg.View().Persistent(c.ID); found && p.Bodies != nil {
+	if p, found := c.cfg.View().Persistent(c.ID); found && p.Layout().IsBucket() {
 		var entry bodies.Entry
 		err = c.cfg.Catalogs(ctx, c.ID, func(catalog bodies.Catalog) (err error) {
 			entry, err = catalog.Find(ctx, c.Key)

@@ -56,7 +56,7 @@ func (s *Service) Wrap(p *wire.PersistentInstance, origin bodies.Store) bodies.S
 	if s.cfg.Cache == nil || p.Bodies.Node == s.cfg.Node {
 		return origin
 	}
-	return objectcache.Store{Origin: origin, Cache: s.cfg.Cache, Scope: scopeOf(p), Fills: p.Bodies.Store != ""}
+	return objectcache.Store{Origin: origin, Cache: s.cfg.Cache, Scope: scopeOf(p), Fills: p.Layout().Kind == wire.FilesInStore}
 }
 
 // Objects returns the node's cache, which may be nil.
@@ -73,7 +73,7 @@ func (s *Service) Prune() {
 		id, _, ofBucket := strings.Cut(scope, "+")
 		p, isPersistent := view.Persistent(wire.FrameDBID(id))
 		if ofBucket {
-			return isPersistent && p.Bodies != nil && scopeOf(p) == scope
+			return isPersistent && p.Layout().IsBucket() && scopeOf(p) == scope
 		}
 
 		_, isMember := view.Instance(wire.FrameDBID(id))

@@ -108,7 +108,7 @@ func (m *Monitor) Run(ctx context.Context) {
 // owned returns the buckets of which this node is the owner.
 func (m *Monitor) owned() (list []*wire.PersistentInstance) {
 	for _, p := range m.service.cfg.View().PersistentInstances() {
-		if p.Bodies != nil && p.Status.Owner == m.service.cfg.Node && p.Status.Phase != wire.PhaseRemoving {
+		if p.Layout().IsBucket() && p.Status.Owner == m.service.cfg.Node && p.Status.Phase != wire.PhaseRemoving {
 			list = append(list, p)
 		}
 	}
@@ -117,9 +117,11 @@ func (m *Monitor) owned() (list []*wire.PersistentInstance) {
 
 // kept is like owned. Of the buckets with three copies of their files, it has those with a complete member here.
 func (m *Monitor) kept() []*wire.PersistentInstance {
-	list := slices.DeleteFunc(m.owned(), (*wire.PersistentInstance).HasFilesOnMembers)
+	isOnMembers := func(p *wire.PersistentInstance) bool { return p.Layout().Kind == wire.FilesOnMembers }
+
+	list := slices.DeleteFunc(m.owned(), isOnMembers)
 	for _, p := range m.service.cfg.View().PersistentInstances() {
-		if own, _ := copies.MemberOn(p, m.service.cfg.Node); p.HasFilesOnMembers() && own.Complete && p.Status.Phase != wire.PhaseRemoving {
+		if own, _ := copies.MemberOn(p, m.service.cfg.Node); isOnMembers(p) && own.Complete && p.Status.Phase != wire.PhaseRemoving {
 			list = append(list, p)
 		}
 	}
@@ -226,7 +228,7 @@ func (m *Monitor) measureDatabases() {
 		switch {
 		case m.service.hasDamagedDatabase(p):
 			m.damagedPages.WithLabelValues(string(p.ID)).Set(1)
-		case p.Bodies != nil && p.Status.Owner == m.service.cfg.Node && p.Status.Phase != wire.PhaseRemoving:
+		case p.Layout().IsBucket() && p.Status.Owner == m.service.cfg.Node && p.Status.Phase != wire.PhaseRemoving:
 			m.damagedPages.WithLabelValues(string(p.ID)).Set(0)
 		default:
 			m.damagedPages.DeleteLabelValues(string(p.ID))

@@ -38,7 +38,7 @@ type pageNote struct {
 
 // isAbout reports whether a note is about the database that serves a bucket now.
 func (n pageNote) isAbout(p *wire.PersistentInstance) bool {
-	return n.created == p.CreateIndex && (!p.HasCopies() || n.url == p.Status.URL)
+	return n.created == p.CreateIndex && (!p.Layout().HasCopies || n.url == p.Status.URL)
 }
 
 func (d *damagedDatabases) noteOf(p *wire.PersistentInstance) (note pageNote, isDamaged bool) {
@@ -100,7 +100,7 @@ func (g pages) HasDamage() bool {
 
 func (g pages) HasStandbys() bool {
 	p, found := g.row()
-	return found && p.HasCopies()
+	return found && p.Layout().HasCopies
 }
 
 func (g pages) AwaitsStandby() bool {

@@ -137,7 +137,7 @@ func (o Orphan) finding(node wire.NodeName) wire.Finding {
 	case other.Bodies == nil || other.Bodies.Identity != o.Identity:
 		f.Remedy = fmt.Sprintf("It can be adopted, with its objects, once nothing else has the name %s. "+
 			"Keep it unless you are sure that nobody needs them.", o.id)
-	case other.HasFilesOnMembers():
+	case other.Layout().Kind == wire.FilesOnMembers:
 		f.What = fmt.Sprintf("the folder %s on node %s has %.1f MiB, and is a former copy of bucket %s", o.path, node, float64(o.bytes)/(1<<20), o.id)
 		f.Remedy = "The agent deletes it once all three copies are complete, unless it has strays, the bucket has damage, or a move was forced. " +
 			"In those cases, keep it until a check finds the bucket whole."

@@ -9,7 +9,7 @@ import (
 
 // HasFilesOn reports whether a node keeps the bodies of a bucket, alone or as one of three members.
 func HasFilesOn(p *wire.PersistentInstance, node wire.NodeName) bool {
-	if p.HasFilesOnMembers() {
+	if p.Layout().Kind == wire.FilesOnMembers {
 		_, isMember := copies.MemberOn(p, node)
 		return isMember
 	}

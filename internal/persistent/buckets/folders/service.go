@@ -68,7 +68,7 @@ func (s *Service) Dir(p *wire.PersistentInstance) *Dir {
 		marker: MarkerOf(p),
 		id:     p.ID, node: s.cfg.Node, limit: s.cfg.DiskLimit, buffers: s.cfg.Buffers, cache: s.cfg.Cache,
 		addrFlag: s.cfg.AddrFlag, unrecorded: &s.unrecorded, guard: func() error { return s.checkFolder(p, path) },
-		folderSyncs: &s.folderSyncs, incoming: &s.incoming, isMember: p.HasFilesOnMembers(),
+		folderSyncs: &s.folderSyncs, incoming: &s.incoming, isMember: p.Layout().Kind == wire.FilesOnMembers,
 		unsynced: s.unsyncedOf(path), catalogs: s.cfg.Catalogs,
 	}
 }

@@ -35,7 +35,7 @@ var (
 
 // Dir returns the folder that a bucket has on another node.
 func (c *Client) Dir(p *wire.PersistentInstance, node wire.NodeName) Dir {
-	return Dir{client: c, id: p.ID, identity: p.Bodies.Identity, node: node, isMember: p.HasFilesOnMembers()}
+	return Dir{client: c, id: p.ID, identity: p.Bodies.Identity, node: node, isMember: p.Layout().Kind == wire.FilesOnMembers}
 }
 
 // Watched returns the store that a database gets.

@@ -50,7 +50,7 @@ func (s *Service) FindRefusals(ctx context.Context) (list []wire.Finding) {
 
 func (s *Service) probeWrite(ctx context.Context, id wire.FrameDBID) error {
 	p, found := s.view().Persistent(id)
-	if !found || p.Bodies == nil || p.Bodies.Store == "" || p.Status.Phase == wire.PhaseRemoving {
+	if !found || p.Layout().Kind != wire.FilesInStore || p.Status.Phase == wire.PhaseRemoving {
 		return nil
 	}
 
