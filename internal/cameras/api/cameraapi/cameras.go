@@ -73,7 +73,7 @@ func (r *cameraChange) add(in *wire.AddCamera) (wire.Camera, error) {
 	}
 
 	// A trial comes first, so that bad settings leave neither a cluster nor a mapping.
-	v := r.currentView(r.c)
+	v := r.cfg.Control.CurrentView(r.c)
 	trial := copyOfSettings(v, r.source)
 	isNew := trial.Camera == nil
 	if err := addTo(v, &trial.IngestionSpec); err != nil {

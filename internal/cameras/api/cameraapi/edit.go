@@ -52,10 +52,10 @@ func (s *Service) tryEdit(c *gin.Context, attempt editAttempt, change func(*stat
 	if s.cfg.Control.IsRepeated(c, attempt) {
 		// The store answers with the first result. If it has just forgotten that, it refuses this index.
 		err := s.cfg.Control.ProposeAs(c, attempt, state.PutIngestion{Source: attempt.Source, ModifyIndex: new(uint64(math.MaxUint64))})
-		return copyOfSettings(s.currentView(c), attempt.Source), err
+		return copyOfSettings(s.cfg.Control.CurrentView(c), attempt.Source), err
 	}
 
-	v := s.currentView(c)
+	v := s.cfg.Control.CurrentView(c)
 	row := copyOfSettings(v, attempt.Source)
 	if err := change(v, &row.IngestionSpec); err != nil {
 		return row, err
@@ -100,11 +100,6 @@ func copyOfSettings(v *state.View, source wire.SourceID) wire.Ingestion {
 		row.Record = new(*row.Record)
 	}
 	return row
-}
-
-// currentView catches up with the leader, if there is one.
-func (s *Service) currentView(c *gin.Context) *state.View {
-	return s.cfg.Control.ViewWith(c.Request.Context(), func(*state.View) bool { return false })
 }
 
 // renameField rewrites an error about a field of wire.IngestionSpec to name the request's field.

@@ -29,7 +29,7 @@ func (r *cameraChange) startCamera(
 	r.choosing.Lock()
 	defer r.choosing.Unlock()
 
-	camera := describeCamera(r.currentView(r.c), trial, agentReport{})
+	camera := describeCamera(r.cfg.Control.CurrentView(r.c), trial, agentReport{})
 	mayBeLocal := r.whyNotLocal(&camera) == ""
 	guesses := chooses && mayBeLocal && r.rawProbablyFits(camera)
 
@@ -104,7 +104,7 @@ func (r *cameraChange) switchToJPEG(camera *wire.Camera) (row wire.Ingestion, re
 	r.choosing.Lock()
 	defer r.choosing.Unlock()
 
-	stored := copyOfSettings(r.currentView(r.c), r.source)
+	stored := copyOfSettings(r.cfg.Control.CurrentView(r.c), r.source)
 	switch {
 	case stored.Camera != nil && stored.Pixels != wire.PixelsBGR24:
 		return stored, otherRequest, nil
@@ -132,6 +132,6 @@ func (r *cameraChange) switchToJPEG(camera *wire.Camera) (row wire.Ingestion, re
 
 // ownsMapping reports whether the source's only mapping is as this request has left it.
 func (r *cameraChange) ownsMapping() bool {
-	mappings := r.currentView(r.c).MappingsOf(r.source)
+	mappings := r.cfg.Control.CurrentView(r.c).MappingsOf(r.source)
 	return r.mapped != nil && len(mappings) == 1 && mappings[0].ModifyIndex == r.mapped.ModifyIndex
 }

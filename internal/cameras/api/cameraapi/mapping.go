@@ -30,7 +30,7 @@ func (r *cameraChange) mapSource(v *state.View, in *wire.AddCamera, spec *wire.I
 		if err := r.createFirstCluster(v, in.NodeTag, spec.Camera.Node); err != nil {
 			return err
 		}
-		v = r.currentView(r.c)
+		v = r.cfg.Control.CurrentView(r.c)
 	}
 
 	cmd := state.CreateMapping{Source: r.source, NodeTag: in.NodeTag, Cluster: in.Cluster, Metadata: json.RawMessage(groupsMetadata), Placed: true}

@@ -127,7 +127,7 @@ func (r *cameraChange) setMetadata(text string) error {
 // whyNotLocal says why this request cannot leave the source local, or returns "". It changes no
 // mapping that somebody else has made or edited, whose readers may need the pixels in Redis.
 func (r *cameraChange) whyNotLocal(camera *wire.Camera) string {
-	v := r.currentView(r.c)
+	v := r.cfg.Control.CurrentView(r.c)
 	mappings := v.MappingsOf(r.source)
 	switch {
 	case len(mappings) != 1:
