@@ -129,6 +129,19 @@ func TestUnreachableAgentErrorNamesRemedy(t *testing.T) {
 	}
 }
 
+func TestUnreachableAgentErrorSuggestsSeveralAddresses(t *testing.T) {
+	t.Parallel()
+	f := newFakeAPI(t)
+	f.Close()
+
+	for addr, want := range map[string]bool{f.URL: true, f.URL + "," + f.URL: false, "unix://" + t.TempDir() + "/s": false} {
+		o := clitest.Fixture{API: f}.Run(t, "cluster", "list", "--addr", addr)
+		if got := strings.Contains(o.Stderr, "can list several agents"); got != want {
+			t.Errorf("%s: got %q, want the advice: %v", addr, o.Stderr, want)
+		}
+	}
+}
+
 func TestTimeoutBoundsACommand(t *testing.T) {
 	t.Parallel()
 	f := newFakeAPI(t)

@@ -142,8 +142,18 @@ func (a *App) withUnreachableRemedy(ctx context.Context, err error) error {
 	if errors.Is(err, os.ErrPermission) {
 		return fmt.Errorf("%w\nRun as the agent's user, put its socket in a directory that you may enter, or give its host:port with --addr or %s", err, client.EnvAddr)
 	}
+	if isOneHost(cmp.Or(a.ChosenAddr, a.namedAddr())) {
+		err = fmt.Errorf("%w\n--addr and %s can list several agents, as in host1:5000,host2:5000, "+
+			"so that another one answers when one is down", err, client.EnvAddr)
+	}
 	err = fmt.Errorf("%w\nYour personal agent, which runs the jobs on directories, is at --addr %s", err, client.PersonalAddr)
 	return fmt.Errorf("%w\nStart an agent (%s agent --dev --data-dir DIRECTORY starts one for development), or give its address with --addr or %s", err, shell.Quote(a.Program), client.EnvAddr)
+}
+
+// isOneHost reports whether an address names a single agent on the network.
+func isOneHost(addr string) bool {
+	isLocal := addr == "" || addr == client.PersonalAddr || strings.HasPrefix(addr, "unix:")
+	return !isLocal && !strings.Contains(addr, ",")
 }
 
 // CommandLine returns the program and its --addr, as the start of a suggested command.
