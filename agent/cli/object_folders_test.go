@@ -26,8 +26,10 @@ func TestObjectFoldersAreListedAndSummed(t *testing.T) {
 	fx.run("object ls --folders video/raw/", 0, `\n- +raw/b/ .*\nvideo-n1 +raw/top `)
 
 	for _, name := range []string{"video-n1", "video"} {
-		fx.run("object du "+name+"/raw", 0, `^FOLDER.*\nraw/a/ +2 +10 B\nraw/b/ +1 +5 B\ntotal +4 +20 B\n$`)
+		fx.run("object du "+name+"/raw", 0, `^FOLDER.*\nraw/a/ +2 +10 B\nraw/b/ +1 +5 B\n\(this folder\) +1 +5 B\ntotal +4 +20 B\n$`)
 	}
 	fx.run("object du video-n1 -o json", 0, `"objects": ?5`, `"folder": ?"raw2/"`)
+	fx.run("object du video-n1", 0, `\nraw2/ +1 +5 B\ntotal `)
+	fx.run("object du video-n1/raw/ -o json", 0, `"own": ?{\s*"folder": ?"raw/",\s*"objects": ?1,\s*"bytes": ?5\s`)
 	fx.run("object du nowhere", 3)
 }

@@ -81,3 +81,16 @@ func TestObjectGetTakesOneVersionOfAChangingObject(t *testing.T) {
 		}
 	}
 }
+
+func TestObjectRemoveSaysThatAFolderEndsWithASlash(t *testing.T) {
+	s := inMemory(t)
+	s.put("data/1", []byte("x"))
+
+	const hint = `end it with a slash, as in "mem/data/"`
+	if o := s.run("rm", "-r", "mem/data"); o.Code != command.ExitNotFound || !strings.Contains(o.Stderr, hint) {
+		t.Errorf("got exit code %d and %q, want not_found and %q", o.Code, o.Stderr, hint)
+	}
+	if got := s.list(""); len(got) != 1 {
+		t.Errorf("got the keys %q, want data/1", got)
+	}
+}

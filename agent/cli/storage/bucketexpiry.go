@@ -10,6 +10,7 @@ import (
 	"github.com/framedb/framedb/agent/cli/command"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/web"
 	"github.com/framedb/framedb/internal/lib/shell"
 	"github.com/framedb/framedb/internal/persistent/expiry"
 )
@@ -32,6 +33,10 @@ func parseRules(texts []string) (changes wire.ExpiryRules, err error) {
 
 // confirmRules says what new and shorter rules delete, and asks in a terminal.
 func confirmRules(ctx context.Context, s *command.Session, name wire.FrameDBID, changes wire.ExpiryRules) error {
+	if err := checkRole(ctx, s, web.Admin); err != nil {
+		return err
+	}
+
 	all, err := s.Client.PersistentInstances(ctx)
 	if err != nil {
 		return err
@@ -129,4 +134,13 @@ func rulesOf(ctx context.Context, s *command.Session, at command.ObjectStore) (w
 		}
 	}
 	return nil, err
+}
+
+// rulesToShow is like rulesOf, for a command that works without the rules.
+func rulesToShow(ctx context.Context, s *command.Session, at command.ObjectStore) wire.ExpiryRules {
+	rules, err := rulesOf(ctx, s, at)
+	if err != nil {
+		s.Note("warning: only TTLs are shown, because the expiry rules of %s cannot be read: %v", at.ID, err)
+	}
+	return rules
 }

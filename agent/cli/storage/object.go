@@ -14,6 +14,7 @@ import (
 	"github.com/framedb/framedb/agent/cli/command"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/internal/lib/objectdir"
+	"github.com/framedb/framedb/internal/persistent/expiry"
 )
 
 func objectCommand(a *command.App) *cobra.Command {
@@ -63,7 +64,12 @@ func objectStat(a *command.App) *cobra.Command {
 				return err
 			}
 			info, err := at.Stat(ctx, objects.Key(n.Key))
-			return s.Result(info, err, func() { objectDetails(s, info) })
+			if err != nil {
+				return err
+			}
+
+			info.Expires = expiry.Earliest(rulesToShow(ctx, s, at), &info)
+			return s.Print(info, func() { objectDetails(s, info) })
 		}),
 	}
 }
@@ -157,7 +163,15 @@ func listInstance(ctx context.Context, s *command.Session, n objectdir.Name, lim
 	if err != nil {
 		return nil, false, err
 	}
-	return listFirst(ctx, s, at, n.Key, limit)
+	if list, more, err = listFirst(ctx, s, at, n.Key, limit); len(list) == 0 {
+		return list, more, err
+	}
+
+	rules := rulesToShow(ctx, s, at)
+	for i := range list {
+		list[i].Expires = expiry.Earliest(rules, &list[i])
+	}
+	return list, more, err
 }
 
 // listFirst returns the first objects with a prefix, in the order of their keys.

@@ -93,6 +93,11 @@ func removeObjects(ctx context.Context, s *command.Session, args []string, flags
 			all = append(all, deletion{at, o.Key, true})
 		}
 	}
+	for _, at := range stores {
+		if err := checkWriter(ctx, s, at, len(all)); err != nil {
+			return err
+		}
+	}
 	if flags.recursive && len(all) > 0 {
 		if err := s.Confirm(ctx, fmt.Sprintf("Delete %s?", command.Plural(len(all), "object"))); err != nil {
 			return err
@@ -111,10 +116,15 @@ func deleteAll(ctx context.Context, s *command.Session, all []deletion, flags ob
 	eachBatch(ctx, t, flags.parallel, batches, func(ctx context.Context, batch []deletion) {
 		for i, err := range deleteBatch(ctx, batch, flags.replicas) {
 			v := batch[i]
-			if v.listed && objectstream.IsMissing(err) {
+			name := string(v.store.ID) + "/" + string(v.key)
+
+			switch isMissing := objectstream.IsMissing(err); {
+			case isMissing && v.listed:
 				err = nil
+			case isMissing && flags.recursive:
+				err = fmt.Errorf("%w; if it is a folder, end it with a slash, as in %q", err, name+"/")
 			}
-			t.end(TransferResult{Object: string(v.store.ID) + "/" + string(v.key)}, err)
+			t.end(TransferResult{Object: name}, err)
 		}
 	})
 	return t.finish(ctx)
@@ -264,6 +274,9 @@ func copyObjects(ctx context.Context, s *command.Session, from, to string, cond 
 	}
 	var stored map[objects.Key]objects.Info
 	list, err := listToCopy(ctx, s, in, src, dst)
+	if err == nil {
+		err = checkWriter(ctx, s, out, len(list))
+	}
 	if err == nil && src.IsDirectory() {
 		stored, err = storedCopies(ctx, out, list, src, dst)
 	}

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/lib/objectdir"
+	"github.com/framedb/framedb/internal/persistent/expiry"
 )
 
 // eachInstance calls f for an instance, or for each member of a set. It fails unless all answer.
@@ -58,9 +60,14 @@ func listFolder(ctx context.Context, s *command.Session, n objectdir.Name, limit
 	all := []folderEntry{}
 	err := eachInstance(ctx, s, n.ID, func(at command.ObjectStore) error {
 		before := len(all)
+		rules := sync.OnceValue(func() wire.ExpiryRules { return rulesToShow(ctx, s, at) })
 		for entry, err := range at.All(ctx, opts) {
 			if err != nil || (len(all)-before > limit && !at.IsCluster) { // any page of a cluster may have the first key
 				return err
+			}
+
+			if !entry.IsFolder {
+				entry.Expires = expiry.Earliest(rules(), &entry.Info)
 			}
 
 			switch {
@@ -123,14 +130,16 @@ func (u *folderUsage) add(o *objects.Info) {
 type diskUsage struct {
 	folderUsage
 	Subfolders []folderUsage `json:"subfolders"`
+	// Own sums the objects that are in no subfolder.
+	Own folderUsage `json:"own"`
 }
 
 func objectDiskUsage(a *command.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "du BUCKET[/FOLDER/]",
 		Short: "Sum the objects and bytes of a folder, by subfolder",
-		Long: `Sum the objects and bytes of a folder, by subfolder. The total also has the objects that
-lie directly in the folder. For the name of a set, it sums all members.`,
+		Long: `Sum the objects and bytes of a folder, by subfolder. The row "(this folder)" has the
+objects that are in no subfolder. For the name of a set, it sums all members.`,
 		Example:           "  framedb object du corpus\n  framedb object du corpus/crops/ -o json",
 		ValidArgsFunction: completeObjects(a, 1, nil),
 		RunE: runOnObjects(a, 1, func(ctx context.Context, s *command.Session, args []string) error {
@@ -150,6 +159,7 @@ lie directly in the folder. For the name of a set, it sums all members.`,
 func sumFolder(ctx context.Context, s *command.Session, n objectdir.Name) (diskUsage, error) {
 	withFrames, _ := s.Cmd.Flags().GetBool("frames")
 	total := folderUsage{Folder: n.AsPrefix()}
+	own := folderUsage{Folder: total.Folder}
 	subfolders := map[string]folderUsage{}
 
 	err := eachInstance(ctx, s, n.ID, func(at command.ObjectStore) error {
@@ -171,13 +181,15 @@ func sumFolder(ctx context.Context, s *command.Session, n objectdir.Name) (diskU
 				sub.Folder = total.Folder + name + "/"
 				sub.add(&entry.Info)
 				subfolders[name] = sub
+			} else {
+				own.add(&entry.Info)
 			}
 		}
 		return nil
 	})
 
 	sorted := slices.SortedFunc(maps.Values(subfolders), func(a, b folderUsage) int { return cmp.Compare(a.Folder, b.Folder) })
-	return diskUsage{total, command.NotNil(sorted)}, err
+	return diskUsage{total, command.NotNil(sorted), own}, err
 }
 
 func usageTable(s *command.Session, usage *diskUsage) {
@@ -192,6 +204,9 @@ func usageTable(s *command.Session, usage *diskUsage) {
 
 	for _, sub := range usage.Subfolders {
 		row(sub.Folder, sub)
+	}
+	if usage.Own.Objects > 0 {
+		row("(this folder)", usage.Own)
 	}
 	row("total", usage.folderUsage)
 	t.Flush()

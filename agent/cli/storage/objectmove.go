@@ -11,6 +11,7 @@ import (
 	"github.com/framedb/framedb/agent/cli/command"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/web"
 	"github.com/framedb/framedb/internal/lib/objectdir"
 	"github.com/framedb/framedb/internal/transfer/objectstream"
 	"github.com/framedb/framedb/internal/transfer/reststore"
@@ -101,6 +102,13 @@ func moveObjects(ctx context.Context, s *command.Session, src, dst objectdir.Nam
 	if i := slices.IndexFunc(list, func(o objects.Info) bool { return o.Linked }); i >= 0 {
 		return wire.Errorf(wire.CodeForbidden, "nothing was moved: %q is a linked file, which FrameDB only reads: use object cp",
 			string(src.ID)+"/"+string(list[i].Key))
+	}
+
+	// The agent moves the objects, even where this command has a direct connection.
+	if len(list) > 1 {
+		if err := checkRole(ctx, s, web.Writer); err != nil {
+			return err
+		}
 	}
 
 	t := newTransfer(s, "moving", "moved", len(list), totalSize(list))

@@ -104,6 +104,9 @@ func putObjects(ctx context.Context, s *command.Session, object, file string, o 
 	if err != nil {
 		return err
 	}
+	if err := checkWriter(ctx, s, at, len(sources)); err != nil {
+		return err
+	}
 	var stored map[objects.Key]objects.Info
 	if isDirectory := len(sources) != 1 || sources[0].file != file; isDirectory {
 		keys := make([]objects.Key, len(sources))

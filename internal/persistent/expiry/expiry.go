@@ -65,8 +65,25 @@ func isSpared(o *objects.Info) bool {
 	return o.Linked || isSegment || o.Modified.IsZero() || jobwire.IsOwn(string(o.Key), o.User)
 }
 
+// dueAt returns the time from which a rule deletes an object, if it does.
+func dueAt(rule wire.ExpiryRule, o *objects.Info) (due time.Time, applies bool) {
+	return o.Modified.Add(rule.Age()), strings.HasPrefix(string(o.Key), rule.Prefix()) && !isSpared(o)
+}
+
 func isDue(rule wire.ExpiryRule, o *objects.Info, now time.Time) bool {
-	return strings.HasPrefix(string(o.Key), rule.Prefix()) && !isSpared(o) && now.Sub(o.Modified) >= rule.Age()
+	due, applies := dueAt(rule, o)
+	return applies && !now.Before(due)
+}
+
+// Earliest returns when an object expires by its TTL or by one of the rules, or zero for never.
+func Earliest(rules wire.ExpiryRules, o *objects.Info) time.Time {
+	earliest := o.Expires
+	for _, rule := range rules {
+		if due, applies := dueAt(rule, o); applies && (earliest.IsZero() || due.Before(earliest)) {
+			earliest = due
+		}
+	}
+	return earliest
 }
 
 // Loss counts the existing objects that a rule deletes, without their jobs' results.

@@ -66,3 +66,22 @@ func TestSweeperDeletesNothingDuringAnAdoption(t *testing.T) {
 	f.check(f.sweep())
 	f.wantKeys("raw/a")
 }
+
+func TestEarliestLeavesOutWhatRulesSpare(t *testing.T) {
+	now := time.Now()
+	rules := wire.ExpiryRules{{Folder: wire.WholeBucket, AgeMS: week.Milliseconds()}, {Folder: "tmp/", AgeMS: 1000}}
+
+	for _, c := range []struct {
+		object objects.Info
+		want   time.Time
+	}{
+		{objects.Info{Key: "plain", Modified: now}, now.Add(week)},
+		{objects.Info{Key: "tmp/plain", Modified: now}, now.Add(time.Second)},
+		{objects.Info{Key: "linked", Modified: now, Linked: true}, time.Time{}},
+		{objects.Info{Key: "damaged", Damaged: true}, time.Time{}},
+	} {
+		if got := expiry.Earliest(rules, &c.object); !got.Equal(c.want) {
+			t.Errorf("%s: got %v, want %v", c.object.Key, got, c.want)
+		}
+	}
+}
