@@ -18,7 +18,8 @@ GOFLAGS=$(<deploy/goflags) CGO_ENABLED=0 go -C "$2" build -ldflags '-s -w' -o fr
 
 def latest_release() -> Path:
     """Return the source tree of the latest release, with its program `framedb`. It is built once."""
-    (commit,) = re.findall(r'latestRelease = "(\w+)"', Path(ROOT, "internal/test/testkit/agenttest/release.go").read_text())
+    source = Path(ROOT, "internal/test/testkit/agenttest/release.go").read_text()
+    (commit,) = re.findall(r'latestRelease = "(\w+)"', source)
     cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
     tree = cache / f"framedb-release-{commit}"
     if (tree / "framedb").exists():

@@ -1,4 +1,4 @@
-"""A chain of programs for `bench -run stages`; internal/test/bench/stages.go describes its argument and its messages."""
+"""A chain of programs for `bench -run stages`; internal/test/bench/stages.go describes its argument and messages."""
 
 import json
 import multiprocessing

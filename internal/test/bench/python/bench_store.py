@@ -1,4 +1,4 @@
-"""Put and get what each line of stdin asks for, and answer with an empty line. See internal/test/bench/objectcosts.go."""
+"""Put and get what each line of stdin asks for, and answer with a newline. See internal/test/bench/objectcosts.go."""
 
 import functools
 import hashlib

@@ -22,7 +22,7 @@ func TestRunRaisesPanicAfterOthersHaveEnded(t *testing.T) {
 	if p == nil || p.Value != "boom" || !ended {
 		t.Fatalf("panic %v, the other function has ended: %v", p, ended)
 	}
-	if !strings.Contains(string(p.Stack), "job.explode") {
+	if !strings.Contains(string(p.Stack), "task.explode") {
 		t.Errorf("the stack lacks the panic's origin:\n%s", p.Stack)
 	}
 }
@@ -38,7 +38,7 @@ func TestFatalCannotBeRecovered(t *testing.T) {
 	}
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
 	cmd.Env = append(os.Environ(), child+"=1")
-	if out, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(out), "panic: boom") || !strings.Contains(string(out), "job.explode") {
+	if out, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(out), "panic: boom") || !strings.Contains(string(out), "task.explode") {
 		t.Errorf("the process ended with %v:\n%s", err, out)
 	}
 }
