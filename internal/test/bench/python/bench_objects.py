@@ -1,4 +1,4 @@
-"""Read an object for each line of stdin, by "open" or "stream", and print the reads a second. See internal/test/bench."""
+"""Read an object for each line of stdin, by "open" or "stream", and print the rate. See internal/test/bench."""
 
 import sys
 import time
