@@ -28,16 +28,22 @@ func (s *Server) authorize(c *gin.Context, r *Route) error {
 	switch {
 	case r.Role == 0:
 		return wire.Errorf(wire.CodeForbidden, "this route names no role, so it is closed")
-	case g.Role < r.Role && g.IsAnonymous:
-		return wire.Errorf(wire.CodeForbidden, "this needs a token with the role %s, and %s: %s", r.Role, g.Describe(), MakeToken)
-	case g.Role < r.Role && (g.Role != Consumer || !r.consumers):
-		return wire.Errorf(wire.CodeForbidden, "this needs the role %s, and %s", r.Role, g.Describe())
+	case g.Role < r.Role && (g.IsAnonymous || g.Role != Consumer || !r.consumers):
+		return g.Lacks(r.Role)
 	case g.Scope == nil:
 		return nil
 	case r.narrow == nil:
 		return wire.Errorf(wire.CodeForbidden, "the token %q is narrow, and this route is not limited to its sources and instances", Clip(g.Name))
 	}
 	return r.narrow(c, g.Scope)
+}
+
+// Lacks returns the refusal of a caller whose role is too low.
+func (c Caller) Lacks(needed Role) error {
+	if c.IsAnonymous {
+		return wire.Errorf(wire.CodeForbidden, "this needs a token with the role %s, and %s: %s", needed, c.Describe(), MakeToken)
+	}
+	return wire.Errorf(wire.CodeForbidden, "this needs the role %s, and %s", needed, c.Describe())
 }
 
 func grantOf(c *gin.Context) *grant {

@@ -6,7 +6,6 @@ import (
 	"net/http"
 
 	"github.com/framedb/framedb/agent/cli/command"
-	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/web"
 )
 
@@ -17,12 +16,7 @@ func checkRole(ctx context.Context, s *command.Session, needed web.Role) error {
 	if !isKnown || caller.Role >= needed {
 		return nil
 	}
-
-	if caller.IsAnonymous {
-		return wire.Errorf(wire.CodeForbidden, "this needs a token with the role %s, and %s: %s",
-			needed, caller.Describe(), web.MakeToken)
-	}
-	return wire.Errorf(wire.CodeForbidden, "this needs the role %s, and %s", needed, caller.Describe())
+	return caller.Lacks(needed)
 }
 
 // checkWriter is checkRole for a change of count objects. A single object gets the agent's own refusal,

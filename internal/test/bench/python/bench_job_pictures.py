@@ -1,4 +1,4 @@
-"""Turn a folder of small pictures into a table of vectors, in one of three ways. See internal/test/bench/jobpictures.go.
+"""Turn a folder of small pictures into a table of vectors, in three ways. See internal/test/bench/jobpictures.go.
 
 It reads its order as JSON, and prints the figures as JSON. Each way imports only what it needs.
 """

@@ -1,4 +1,4 @@
-"""Get the arrays of a video's frames, and print their number and the processor time. See internal/test/bench/jobvideo.go.
+"""Get the arrays of a video's frames, and print their number and the CPU time. See internal/test/bench/jobvideo.go.
 
 Its arguments are `FPS opencv FILE`, or `FPS framedb ADDRESS FOLDER NAME`.
 """
