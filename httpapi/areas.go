@@ -66,6 +66,7 @@ func newSharedDeps(cfg *Config) (s sharedDeps, err error) {
 	s.samples = activity.NewCache(s.clusters, s.listings, cmp.Or(cfg.ActivityTimeout, activity.Timeout))
 	s.guard = objectguard.New(objectguard.Config{
 		View: func() *state.View { return cfg.Store.View() }, Memory: s.samples.Memory, Usage: cfg.usage,
+		Transfers: s.objectMemory,
 	})
 	s.planner = placement.NewPlanner(cfg.Driver, cfg.Members, s.clusters)
 	if raft, reachesAgents := cfg.Raft.(placement.Raft); reachesAgents {

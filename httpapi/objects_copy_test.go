@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"strings"
 	"testing"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/memory/redisstore"
 	"github.com/framedb/framedb/internal/test/testkit/redistest"
+	"github.com/framedb/framedb/raftstore/state"
 )
 
 // heldPuts is a backend whose put reads its object, and then ends with what arrives on outcome.
@@ -57,4 +59,43 @@ func TestCopyReportsItsProgress(t *testing.T) {
 			t.Errorf("got %+v and %v, want %v", info, err, want)
 		}
 	}
+}
+
+// growingObjects is a backend whose objects had one byte at each stat, and were then replaced.
+type growingObjects struct{ objects.Backend }
+
+func (g growingObjects) Stat(ctx context.Context, key objects.Key) (objects.Info, error) {
+	info, err := g.Backend.Stat(ctx, key)
+	info.Size = 1
+	return info, err
+}
+
+// emptyStores reports no usage for any instance.
+type emptyStores struct{ *stores }
+
+func (emptyStores) Usage(context.Context, wire.FrameDBID) (int64, error) { return 0, nil }
+
+func TestCopyAndMoveNeedRoomForTheVersionThatTheyRead(t *testing.T) {
+	t.Parallel()
+	backend := redisstore.New(redisstore.Config{Master: fixedMaster{redistest.Start(t).Client()}})
+	by := map[wire.FrameDBID]*objects.Store{"origin": objects.New(growingObjects{backend}), "disk": objects.New(backend)}
+
+	tokens := newNarrowTokens(t)
+	a := newAPI(t, tokens.configure, func(cfg *httpapiConfig) { cfg.Objects = emptyStores{&stores{by: by}} })
+	a.store.must(t, state.CreateStorage{ID: "disk", Spec: wire.StorageSpec{NodeTag: "node-1", StorageSize: "2Mi"}})
+	a.store.must(t, state.PutIngestion{Source: "vault", Spec: wire.IngestionSpec{Record: &wire.IngestRecord{Instance: "disk"}}})
+	putObject(t, by["origin"], "large", strings.Repeat("l", 2<<20))
+	putObject(t, by["origin"], "small", "fits")
+	tokens.grant("writer", "instances=origin,disk sources=cam")
+
+	t.Run("copy", func(t *testing.T) {
+		const route, origin = "/v1/framedbs/disk/objects/copy", "origin/"
+		a.doNarrow("PUT", route, "", wire.HeaderCopySource, origin+"large").want(t, 507)
+		a.doNarrow("PUT", route, "", wire.HeaderCopySource, origin+"small").want(t, 201)
+	})
+	t.Run("move", func(t *testing.T) {
+		const route = "/v1/framedbs/origin/move-many"
+		wantResults(t, a.doNarrow("POST", route, movesOf("disk", "large", "moved")), "disk_full")
+		wantResults(t, a.doNarrow("POST", route, movesOf("disk", "small", "moved")), "ok")
+	})
 }

@@ -11,6 +11,9 @@ import (
 // CopyOptions says how an object is copied.
 type CopyOptions struct {
 	Condition // applies to the destination
+	// CheckSize, if not nil, is called with the size of the version that the copy has opened. An error
+	// ends the copy before it writes anything.
+	CheckSize func(size int64) error
 	// Progress, if not nil, is called with the number of bytes of each read.
 	Progress func(n int)
 	// Replicas and ReplicaTimeout are as in PutOptions.
@@ -22,7 +25,7 @@ type CopyOptions struct {
 // metadata and expiry time. The copy is stored only if it matches the original's
 // checksum. The copy of a linked file is an ordinary object, with a checksum of its own.
 //
-// Errors: those of Get, Reader and Put.
+// Errors: those of Get, CheckSize, Reader and Put.
 func Copy(ctx context.Context, dst *Store, to Key, src *Store, from Key, opts CopyOptions) (Info, error) {
 	r, err := src.Get(ctx, from, GetOptions{})
 	if err != nil {
@@ -39,6 +42,11 @@ func Copy(ctx context.Context, dst *Store, to Key, src *Store, from Key, opts Co
 	}
 	if !info.Expires.IsZero() && time.Until(info.Expires) < time.Millisecond {
 		return Info{}, wire.Errorf(wire.CodeNotFound, "object %q has just expired", from)
+	}
+	if opts.CheckSize != nil {
+		if err := opts.CheckSize(info.Size); err != nil {
+			return Info{}, err
+		}
 	}
 	if opts.Progress == nil {
 		return dst.Put(ctx, to, r, put)

@@ -52,7 +52,7 @@ func (l *connection) deleteObject(ctx context.Context, request localconn.Message
 	// A client that has hung up may have repeated the delete elsewhere.
 	key := request.Key
 	cond, err := deleteConditionOf(asHTTP)
-	if web.FirstError(ctx.Err(), err, key.Validate(), l.scope.Key(key), l.cfg.Guard.CheckChange(l.scope, l.id, key)) != nil {
+	if web.FirstError(ctx.Err(), err, l.cfg.Guard.CheckChange(l.scope, l.id, key)) != nil {
 		return errNotTried
 	}
 	return l.store.Delete(ctx, key, cond)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/objectguard"
 	"github.com/framedb/framedb/httpapi/web"
 	"github.com/framedb/framedb/httpapi/web/traffic"
 	"github.com/framedb/framedb/internal/memory/replicawait"
@@ -70,25 +71,19 @@ func (l *connection) storeBody(ctx context.Context, request localconn.Message, b
 	}
 
 	opts, err := putOptions(asHTTP)
-	if err := web.FirstError(err, key.Validate(), l.scope.Key(key), l.cfg.Guard.CheckChange(l.scope, l.id, key)); err != nil {
+	if err := web.FirstError(err, l.cfg.Guard.CheckChange(l.scope, l.id, key)); err != nil {
 		return objects.Info{}, err
 	}
-
-	reserved, err := l.cfg.Memory.Wait(ctx, web.UploadMemory(l.cfg.View(), l.id, size))
-	if err != nil {
-		return objects.Info{}, err
-	}
-	defer reserved.Release()
 
 	if err := refuseEarly(asHTTP, objectRef{l.id, l.store, key}, opts.Condition); err != nil {
 		return objects.Info{}, err
 	}
 
-	room, err := l.cfg.Guard.Reserve(ctx, l.scope, l.id, size)
+	admitted, err := l.cfg.Guard.Admit(ctx, objectguard.Write{Scope: l.scope, Into: l.id, Size: size})
 	if err != nil {
 		return objects.Info{}, err
 	}
-	defer room.Release()
+	defer admitted.Release()
 
 	if _, isPersistent := l.cfg.View().Persistent(l.id); isPersistent || size > maxPutInPlace {
 		return l.store.Put(ctx, key, body, opts)

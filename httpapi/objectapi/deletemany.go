@@ -26,7 +26,7 @@ func (s *Service) DeleteMany(c *gin.Context, in *objectstream.Keys) (web.Reply, 
 	var allowed []objects.Key
 	var places []int // of the allowed keys in the request
 	for i, key := range in.Keys {
-		if errs[i] = s.checkChange(web.ScopeOf(c), id, key); errs[i] == nil {
+		if errs[i] = s.cfg.Guard.CheckChange(web.ScopeOf(c), id, key); errs[i] == nil {
 			allowed, places = append(allowed, key), append(places, i)
 		}
 	}
@@ -45,14 +45,6 @@ func (s *Service) DeleteMany(c *gin.Context, in *objectstream.Keys) (web.Reply, 
 	web.NoteDeletions(c, deletions)
 
 	return replyWithResults(c, results)
-}
-
-// checkChange refuses a key that the caller may not write or delete.
-func (s *Service) checkChange(scope *web.Scope, id wire.FrameDBID, key objects.Key) error {
-	if err := web.FirstError(key.Validate(), scope.Key(key)); err != nil {
-		return err
-	}
-	return s.cfg.Guard.CheckChange(scope, id, key)
 }
 
 func (s *Service) resultOf(c *gin.Context, key objects.Key, err error) objectstream.Result {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/httpapi/web"
+	"github.com/framedb/framedb/httpapi/objectguard"
 	"github.com/framedb/framedb/internal/transfer/objectstream"
 )
 
@@ -31,32 +31,17 @@ func (m *mover) moveAlone(ctx context.Context, one *move) error {
 }
 
 func (m *mover) copyAlone(ctx context.Context, one *move, size int64) (objects.Info, error) {
-	release, err := m.reserve(ctx, web.UploadMemory(m.cfg.View(), m.toID, -1)+web.DownloadMemory, size)
+	write := objectguard.Write{Scope: m.scope, Into: m.toID, Size: size, From: objectguard.FromObject}
+	admitted, err := m.cfg.Guard.Admit(ctx, write)
 	if err != nil {
 		return objects.Info{}, err
 	}
-	defer release()
+	defer admitted.Release()
 
-	opts := objects.CopyOptions{Condition: m.condition, Replicas: m.wait.Replicas, ReplicaTimeout: m.wait.Timeout, Progress: m.countCopied}
-	return objects.Copy(ctx, m.to, one.NewKey, m.from, one.Key, opts)
-}
-
-// reserve admits copies that need so much of the agent's memory, and add size bytes to their instance.
-func (m *mover) reserve(ctx context.Context, memory, size int64) (release func(), err error) {
-	reserved, err := m.cfg.Memory.Wait(ctx, memory)
-	if err != nil {
-		return nil, err
-	}
-
-	room, err := m.cfg.Guard.Reserve(ctx, m.scope, m.toID, size)
-	if err != nil {
-		reserved.Release()
-		return nil, err
-	}
-	return func() {
-		room.Release()
-		reserved.Release()
-	}, nil
+	return objects.Copy(ctx, m.to, one.NewKey, m.from, one.Key, objects.CopyOptions{
+		Condition: m.condition, Replicas: m.wait.Replicas, ReplicaTimeout: m.wait.Timeout,
+		CheckSize: admitted.Grow, Progress: m.countCopied,
+	})
 }
 
 // deleteUnchanged deletes the original of a copy that has the checksum copied.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/httpapi/objectguard"
 	"github.com/framedb/framedb/internal/persistent/bodies"
 	"github.com/framedb/framedb/internal/transfer/objectstream"
 )
@@ -61,11 +62,18 @@ func (m *mover) moveGroup(ctx context.Context, group []*move, originals map[obje
 	if err := m.whyEnded(); err != nil {
 		return err
 	}
-	release, err := m.reserve(ctx, streamMemory, size)
+	reserved, err := m.cfg.Memory.Wait(ctx, streamMemory)
 	if err != nil {
 		return err
 	}
-	defer release()
+	defer reserved.Release()
+
+	write := objectguard.Write{Scope: m.scope, Into: m.toID, Size: size, From: objectguard.FromReserved}
+	admitted, err := m.cfg.Guard.Admit(ctx, write)
+	if err != nil {
+		return err
+	}
+	defer admitted.Release()
 
 	var rows map[objects.Key][]byte
 	err = m.cfg.Buckets.Catalog(ctx, m.fromID, func(c bodies.Catalog) (err error) {

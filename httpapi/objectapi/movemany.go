@@ -60,7 +60,9 @@ func (s *Service) MoveMany(c *gin.Context, in *objectstream.Moves) (web.Reply, e
 
 	moves := make([]*move, len(in.Moves))
 	for i, wanted := range in.Moves {
-		refusal := web.FirstError(s.checkChange(m.scope, m.fromID, wanted.Key), s.checkChange(m.scope, m.toID, wanted.NewKey))
+		refusal := web.FirstError(
+			s.cfg.Guard.CheckChange(m.scope, m.fromID, wanted.Key),
+			s.cfg.Guard.CheckChange(m.scope, m.toID, wanted.NewKey))
 		moves[i] = &move{Move: wanted, err: refusal}
 	}
 

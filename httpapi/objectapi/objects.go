@@ -52,13 +52,13 @@ func (s *Service) objectOf(c *gin.Context) (objectRef, error) {
 		return objectRef{}, err
 	}
 	key := objects.Key(strings.TrimPrefix(c.Request.URL.Path, framedbsPath+string(id)+objectsPath))
-	if err := web.FirstError(key.Validate(), web.ScopeOf(c).Key(key)); err != nil {
-		return objectRef{}, err
+	if method := c.Request.Method; method == http.MethodGet || method == http.MethodHead {
+		err = web.FirstError(key.Validate(), web.ScopeOf(c).Key(key))
+	} else {
+		err = s.cfg.Guard.CheckChange(web.ScopeOf(c), id, key)
 	}
-	if method := c.Request.Method; method != http.MethodGet && method != http.MethodHead {
-		if err := s.cfg.Guard.CheckChange(web.ScopeOf(c), id, key); err != nil {
-			return objectRef{}, err
-		}
+	if err != nil {
+		return objectRef{}, err
 	}
 	return objectRef{id, s.cfg.Objects.Store(id), key}, nil
 }
@@ -194,43 +194,27 @@ func (s *Service) PutObject(c *gin.Context) (web.Reply, error) {
 	if opts.Size != nil {
 		size = *opts.Size
 	}
-	if err := s.cfg.Guard.CheckSize(at.id, size); err != nil {
-		return web.Reply{}, objectError(err)
-	}
-	reserved, err := s.cfg.Memory.Wait(c.Request.Context(), s.uploadMemory(c, size))
-	if err != nil {
-		return web.Reply{}, err
-	}
-	defer reserved.Release()
 	if err := refuseEarly(c.Request, at, opts.Condition); err != nil {
 		return web.Reply{}, err
 	}
 	if _, announced := c.Request.Trailer[wire.HeaderChecksum]; announced {
 		opts.ChecksumAtEnd = func() (*objects.Sum, error) { return trailerChecksum(c.Request) }
 	}
-	room, err := s.reserveRoom(c, size)
+
+	admitted, err := s.cfg.Guard.Admit(c.Request.Context(), objectguard.Write{Scope: web.ScopeOf(c), Into: at.id, Size: size})
 	if err != nil {
 		return web.Reply{}, err
 	}
-	defer room.Release()
+	defer admitted.Release()
+
 	body := web.NewUpload(c.Writer, c.Request).CountIn(web.SeriesOf(c))
-	info, err := at.store.Put(c.Request.Context(), at.key, room.Reader(body), opts)
+	info, err := at.store.Put(c.Request.Context(), at.key, admitted.Reader(body), opts)
 	return objectStored(c, wait, info, err)
 }
 
 // replicaWait returns what a write to the instance of the path waits for.
 func (s *Service) replicaWait(c *gin.Context) (replicawait.Wait, error) {
 	return web.ReplicaWait(c, s.cfg.View, wire.FrameDBID(c.Param("framedb_id")))
-}
-
-// uploadMemory returns what a write to the instance of the path needs. A negative size means unknown.
-func (s *Service) uploadMemory(c *gin.Context, size int64) int64 {
-	return web.UploadMemory(s.cfg.View(), wire.FrameDBID(c.Param("framedb_id")), size)
-}
-
-// reserveRoom admits a write to the instance of the path. A negative size means unknown.
-func (s *Service) reserveRoom(c *gin.Context, size int64) (*objectguard.Room, error) {
-	return s.cfg.Guard.Reserve(c.Request.Context(), web.ScopeOf(c), wire.FrameDBID(c.Param("framedb_id")), size)
 }
 
 // objectStored responds to an upload or a copy. It renews the write deadline, which a long
@@ -285,24 +269,16 @@ func (s *Service) copyObject(c *gin.Context, to objectRef, wait replicawait.Wait
 	if err != nil {
 		return web.Reply{}, err
 	}
-	reserved, err := s.cfg.Memory.Wait(c.Request.Context(), s.uploadMemory(c, -1)+web.DownloadMemory)
+
+	write := objectguard.Write{Scope: web.ScopeOf(c), Into: to.id, Size: -1, From: objectguard.FromObject}
+	admitted, err := s.cfg.Guard.Admit(c.Request.Context(), write)
 	if err != nil {
 		return web.Reply{}, err
 	}
-	defer reserved.Release()
-	if web.ScopeOf(c) != nil {
-		original, err := from.store.Stat(c.Request.Context(), from.key)
-		if err != nil {
-			return web.Reply{}, objectError(err)
-		}
-		room, err := s.reserveRoom(c, original.Size)
-		if err != nil {
-			return web.Reply{}, err
-		}
-		defer room.Release()
-	}
+	defer admitted.Release()
+
 	http.NewResponseController(web.Unwrap(c.Writer)).SetWriteDeadline(time.Time{})
-	opts := objects.CopyOptions{Condition: cond, Replicas: wait.Replicas, ReplicaTimeout: wait.Timeout}
+	opts := objects.CopyOptions{Condition: cond, CheckSize: admitted.Grow, Replicas: wait.Replicas, ReplicaTimeout: wait.Timeout}
 	if c.GetHeader("Accept") == wire.MediaLines && wait.Replicas <= 0 {
 		return s.copyWithProgress(c, to, from, opts)
 	}

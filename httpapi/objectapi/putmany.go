@@ -15,6 +15,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/objectguard"
 	"github.com/framedb/framedb/httpapi/web"
 	"github.com/framedb/framedb/internal/lib/reach"
 	"github.com/framedb/framedb/internal/memory/replicawait"
@@ -155,7 +156,7 @@ func (p *streamPut) add(ctx context.Context, line objectstream.Upload, stream *o
 	}
 	p.receipt.Received++
 
-	if err := p.checkChange(web.ScopeOf(p.c), p.id, e.Key); err != nil {
+	if err := p.cfg.Guard.CheckChange(web.ScopeOf(p.c), p.id, e.Key); err != nil {
 		p.refuse(e, err)
 		return nil
 	}
@@ -201,11 +202,12 @@ func (p *streamPut) storeGroup(ctx context.Context) error {
 		return err
 	}
 
-	room, err := p.reserveRoom(p.c, int64(len(p.buffer)))
+	write := objectguard.Write{Scope: web.ScopeOf(p.c), Into: p.id, Size: int64(len(p.buffer)), From: objectguard.FromReserved}
+	admitted, err := p.cfg.Guard.Admit(ctx, write)
 	if err != nil {
 		return err
 	}
-	defer room.Release()
+	defer admitted.Release()
 
 	if p.isBucket(p.id) && p.opts.TTL == 0 {
 		if err := p.swapAll(ctx); err == nil || !objectstream.IsAboutOneObject(err) {

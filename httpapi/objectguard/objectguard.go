@@ -1,6 +1,6 @@
-// Package objectguard keeps the objects of a narrow token from disturbing sources that the token
-// does not cover. web.Scope checks what the form of a key shows. This package checks what only the
-// deployment knows: which keys an ingestion uses, and how much room the sources need.
+// Package objectguard admits the writes of objects for every interface. CheckChange decides about a key,
+// and Admit about size, memory and room. Both keep a narrow token from disturbing the sources that it does
+// not cover: from the keys that an ingestion uses, and from the room that the sources need.
 package objectguard
 
 import (
@@ -20,13 +20,15 @@ import (
 // Config configures a Guard.
 type Config struct {
 	View func() *state.View
+	// Transfers counts the bytes of the agent's memory that transfers of objects hold.
+	Transfers *web.Budget
 	// Memory returns the bytes that a cluster uses and may use. A limit of 0 means none.
 	Memory func(context.Context, *state.View, wire.ClusterName) (used, limit int64, err error)
 	// Usage returns the bytes that a persistent instance uses.
 	Usage func(context.Context, wire.FrameDBID) (int64, error)
 }
 
-// Guard is safe for concurrent use. Its methods allow everything for a nil scope.
+// Guard is safe for concurrent use. A nil scope has all keys and all room.
 type Guard struct {
 	cfg Config
 
@@ -105,11 +107,11 @@ func recordsInto(v *state.View, name, id wire.FrameDBID) bool {
 	return found && recorded.IsNameOf(p, name)
 }
 
-// CheckChange returns ErrForbidden if a key that is to be written or deleted belongs to the queue
-// or the recording of a source outside the scope.
+// CheckChange refuses a key that is to be written or deleted if it is invalid, or if it belongs to the frames,
+// the queue or the recording of a source outside the scope.
 func (g *Guard) CheckChange(scope *web.Scope, id wire.FrameDBID, key objects.Key) error {
-	if scope == nil {
-		return nil
+	if err := web.FirstError(key.Validate(), scope.Key(key)); err != nil || scope == nil {
+		return err
 	}
 	claims := g.usersOf(g.cfg.View(), instanceOf(id)).claims
 	if slices.ContainsFunc(claims, func(c claim) bool { return c.covers(key) && scope.Source(string(c.source)) != nil }) || g.isAmongForeignResults(scope, id, key) {
@@ -142,6 +144,9 @@ func (g *Guard) CheckNotLinked(id wire.FrameDBID, key objects.Key) error {
 // CheckSize returns an ErrTooLarge for any scope if an instance does not take an object of this size.
 // The store does that too, but only when it gets the bytes.
 func (g *Guard) CheckSize(id wire.FrameDBID, size int64) error {
+	if size <= objects.MaxSize { // every instance takes it, so most puts need no view
+		return nil
+	}
 	p, _ := g.cfg.View().Persistent(id)
 	return buckets.CheckObjectSize(p, size)
 }

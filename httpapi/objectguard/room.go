@@ -23,9 +23,8 @@ const inTransit = 4 << 20
 // whose writes have ended. Guard.mu guards it.
 type ledger struct{ admitted, ended int64 }
 
-// Room is what one write may add to an instance. A nil *Room is unlimited. It is not safe for
-// concurrent use.
-type Room struct {
+// room is what one write may add to an instance.
+type room struct {
 	guard  *Guard
 	id     wire.FrameDBID
 	ledger *ledger
@@ -33,15 +32,12 @@ type Room struct {
 	held   int64
 }
 
-// Reserve admits a write of size bytes. A negative size means unknown, and the caller must then
-// read the body through [Room.Reader]. The caller releases the room when the write has ended.
-//
-// Errors: ErrDiskFull, and those of measuring the instance.
-func (g *Guard) Reserve(ctx context.Context, scope *web.Scope, id wire.FrameDBID, size int64) (*Room, error) {
+// reserve takes the room for size bytes, or for none if size is negative. It returns nil if the write has no limit.
+func (g *Guard) reserve(ctx context.Context, scope *web.Scope, id wire.FrameDBID, size int64) (*room, error) {
 	if scope == nil {
 		return nil, nil
 	}
-	r := &Room{guard: g, id: instanceOf(id)}
+	r := &room{guard: g, id: instanceOf(id)}
 	if !slices.ContainsFunc(g.usersOf(g.cfg.View(), r.id).sources, func(s wire.SourceID) bool { return scope.Source(string(s)) != nil }) {
 		return nil, nil
 	}
@@ -80,7 +76,7 @@ func (g *Guard) measure(ctx context.Context, id wire.FrameDBID) (used, limit int
 	return used, yamlfile.StorageBytes(p.StorageSize), err
 }
 
-func (r *Room) take(n int64) error {
+func (r *room) take(n int64) error {
 	r.guard.mu.Lock()
 	defer r.guard.mu.Unlock()
 	if n > r.bound-r.ledger.admitted-min(r.held+n, inTransit) {
@@ -90,35 +86,31 @@ func (r *Room) take(n int64) error {
 	return nil
 }
 
-// Reader returns a reader of body that fails with ErrDiskFull when the room is used up.
-func (r *Room) Reader(body io.Reader) io.Reader {
-	if r == nil {
-		return body
+// grow takes what the room lacks for size bytes.
+func (r *room) grow(size int64) error {
+	if size <= r.held {
+		return nil
 	}
-	return &limited{room: r, body: body}
+	return r.take(size - r.held)
 }
 
 type limited struct {
-	room *Room
+	room *room
 	body io.Reader
 	read int64
 }
 
 func (l *limited) Read(p []byte) (int, error) {
 	n, err := l.body.Read(p)
-	if l.read += int64(n); l.read > l.room.held {
-		if err := l.room.take(l.read - l.room.held); err != nil {
-			return 0, err
-		}
+	l.read += int64(n)
+	if err := l.room.grow(l.read); err != nil {
+		return 0, err
 	}
 	return n, err
 }
 
-// Release ends the write.
-func (r *Room) Release() {
-	if r != nil {
-		r.guard.mu.Lock()
-		defer r.guard.mu.Unlock()
-		r.ledger.ended, r.held = r.ledger.ended+r.held, 0
-	}
+func (r *room) release() {
+	r.guard.mu.Lock()
+	defer r.guard.mu.Unlock()
+	r.ledger.ended, r.held = r.ledger.ended+r.held, 0
 }

@@ -31,9 +31,9 @@ func newGuard(t *testing.T) *Guard {
 
 func TestRoomIsSharedByConcurrentWrites(t *testing.T) {
 	g, narrow := newGuard(t), &web.Scope{}
-	reserve := func(scope *web.Scope, id wire.FrameDBID, mebibytes int64, want error) *Room {
+	reserve := func(scope *web.Scope, id wire.FrameDBID, mebibytes int64, want error) Admission {
 		t.Helper()
-		room, err := g.Reserve(t.Context(), scope, id, mebibytes<<20)
+		room, err := g.Admit(t.Context(), Write{Scope: scope, Into: id, Size: mebibytes << 20, From: FromReserved})
 		if !errors.Is(err, want) {
 			t.Fatalf("%d MiB in %s: got %v, want %v", mebibytes, id, err, want)
 		}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/objectguard"
 )
 
 // part is an entry of the list that completes an upload.
@@ -131,7 +132,7 @@ func (c *call) joinParts(parts []part, want digests) error {
 		joined.checksum, joined.digest = want.checksum, algorithms[want.checksum.algorithm]()
 	}
 	opts.UserAtEnd = want.entries
-	_, err = c.put(c.store, c.key, joined, opts)
+	_, err = c.put(c.store, c.key, objectguard.FromReserved, joined, opts)
 	return err
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/objectguard"
 	"github.com/framedb/framedb/internal/persistent/bodies"
 )
 
@@ -75,7 +76,7 @@ func (c *call) storeCopy(bucket string, reader *objects.Reader, opts objects.Put
 			return info, err
 		}
 	}
-	return c.put(c.store, c.key, reader, opts)
+	return c.put(c.store, c.key, objectguard.FromReserved, reader, opts)
 }
 
 // openOriginal opens the object to copy, checks its conditions and reserves the memory for

@@ -36,13 +36,10 @@ func (c *call) release() {
 	}
 }
 
-// uploadMemory covers an upload into the call's bucket. A negative size means unknown.
-func (c *call) uploadMemory(size int64) int64 {
-	return web.UploadMemory(c.cfg.Store.View(), wire.FrameDBID(c.bucket), size)
+// copyMemory covers a reader and an upload into the call's bucket. A negative size means unknown.
+func (c *call) copyMemory(size int64) int64 {
+	return web.DownloadMemory + web.UploadMemory(c.cfg.Store.View(), wire.FrameDBID(c.bucket), size)
 }
-
-// copyMemory covers a reader and an upload. A negative size means unknown.
-func (c *call) copyMemory(size int64) int64 { return web.DownloadMemory + c.uploadMemory(size) }
 
 // documentMemory covers an XML body and its parsed form. A negative size means unknown.
 func documentMemory(size int64) int64 { return web.BufferMemory(8 * size) }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/objectguard"
 )
 
 // A multipart upload is a set of hidden objects in its instance, so any agent can continue
@@ -94,7 +95,7 @@ func (c *call) createUpload() error {
 	}
 	id := newUploadID()
 	opts.User[metaKey], opts.TTL, opts.Size = string(c.key), uploadTTL, new(int64)
-	if _, err := c.put(c.store.Hidden(), id.recordKey(), bytes.NewReader(nil), opts); err != nil {
+	if _, err := c.put(c.store.Hidden(), id.recordKey(), objectguard.FromReserved, bytes.NewReader(nil), opts); err != nil {
 		return err
 	}
 	return c.respond("InitiateMultipartUploadResult", struct {
@@ -162,7 +163,7 @@ func (c *call) uploadPartCopy() error {
 			opts.UserAtEnd = func(sum objects.Sum) map[string]string {
 				return digests{etag: hex.EncodeToString(digest.Sum(nil))}.entries(sum)
 			}
-			info, err = c.put(c.store.Hidden(), key, io.TeeReader(reader, digest), opts)
+			info, err = c.put(c.store.Hidden(), key, objectguard.FromReserved, io.TeeReader(reader, digest), opts)
 			return err
 		})
 		return copyResult{xmlTime(info.Modified), digestsOf(&info).quotedETag()}, err

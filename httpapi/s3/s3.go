@@ -153,20 +153,29 @@ func (c *call) allowKey(key objects.Key) error { return cmp.Or(checkKey(key), c.
 
 // allowTarget is allowKey for a key of the request's bucket, which the call may change.
 func (c *call) allowTarget(key objects.Key) error {
-	if err := c.allowKey(key); err != nil || c.op.role() == web.Reader {
+	if c.op.role() == web.Reader {
+		return c.allowKey(key)
+	}
+	if err := checkKey(key); err != nil {
 		return err
 	}
 	return c.cfg.Guard.CheckChange(c.caller.Scope, wire.FrameDBID(c.bucket), key)
 }
 
 // put is the one way in which a call writes bytes. store is c.store or its hidden key space.
-func (c *call) put(store *objects.Store, key objects.Key, body io.Reader, opts objects.PutOptions) (objects.Info, error) {
-	room, err := c.cfg.Guard.Reserve(c.ctx, c.caller.Scope, wire.FrameDBID(c.bucket), *cmp.Or(opts.Size, new(int64)))
+func (c *call) put(store *objects.Store, key objects.Key, from objectguard.Source, body io.Reader, opts objects.PutOptions) (objects.Info, error) {
+	write := objectguard.Write{Scope: c.caller.Scope, Into: wire.FrameDBID(c.bucket), Size: -1, From: from}
+	if opts.Size != nil {
+		write.Size = *opts.Size
+	}
+
+	admitted, err := c.cfg.Guard.Admit(c.ctx, write)
 	if err != nil {
 		return objects.Info{}, err
 	}
-	defer room.Release()
-	return store.Put(c.ctx, key, room.Reader(body), opts)
+	defer admitted.Release()
+
+	return store.Put(c.ctx, key, admitted.Reader(body), opts)
 }
 
 // takeHeadersFromQuery applies the headers that a presigned URL carries in its query.

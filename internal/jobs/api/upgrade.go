@@ -12,6 +12,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/objectguard"
 	"github.com/framedb/framedb/httpapi/web"
 	"github.com/framedb/framedb/internal/jobs"
 	"github.com/framedb/framedb/internal/lib/caller"
@@ -34,8 +35,9 @@ func (s *Service) Work(c *gin.Context) (web.Reply, error) {
 
 	scope := web.ScopeOf(c)
 	admit := func(ctx context.Context, bucket wire.FrameDBID, result io.Reader, size int64) (io.Reader, func(), error) {
-		room, err := s.cfg.Guard.Reserve(ctx, scope, bucket, size)
-		return room.Reader(result), room.Release, err
+		write := objectguard.Write{Scope: scope, Into: bucket, Size: size, From: objectguard.FromReserved}
+		admitted, err := s.cfg.Guard.Admit(ctx, write)
+		return admitted.Reader(result), admitted.Release, err
 	}
 
 	var warning string
