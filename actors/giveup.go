@@ -97,7 +97,7 @@ func planGiveUp(in owners, name wire.NodeName) ([]state.AssignOwner, error) {
 		switch {
 		case !onNode(i):
 		case i.Storage != "":
-			return nil, wire.Errorf(wire.CodeConflict, "node %q owns the persistent instance %q: wait until another node owns it", name, i.Storage)
+			return nil, wire.Errorf(wire.CodeConflict, "node %q owns the instance %q: wait until another node owns it", name, i.Storage)
 		case !p.place(&i):
 			return nil, wire.Errorf(wire.CodeConflict, "no live node that is not draining carries %s, so none can take over cluster %q: give a node that tag, or remove the cluster if nobody needs its frames", i.tag, i.Cluster)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/framedb/framedb/actors/round"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/internal/lib/naming"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -229,7 +230,7 @@ func (a *Actors) Degraded() []string {
 		if rec, ok := a.records.getStorage(row.ID); ok {
 			rounds = rec.Record
 		}
-		add(fmt.Sprintf("persistent instance %s", row.ID), state.Item{Storage: row.ID}, row.Status.Phase, row.Status.Reason, rounds)
+		add(naming.Instance(row), state.Item{Storage: row.ID}, row.Status.Phase, row.Status.Reason, rounds)
 	}
 	slices.Sort(wrong)
 	return wrong

@@ -126,15 +126,11 @@ func printStatus(s *command.Session, st *statusReport, term uint64, addr string,
 			fmt.Fprintf(s.Out, "no <tag>.sock on %s, where several clusters are in use: programs connect by TCP or _<cluster>.sock\n", command.Join(st.SharedTags))
 		}
 	}
-	if len(st.Storage) > 0 {
-		fmt.Fprintln(s.Out)
-		storage.StorageTable(s, command.WorstFirst(st.Storage, storage.StorageUrgency))
-		s.NoteMore(len(st.Storage), "framedb storage list")
-	}
+	storage.PrintStatus(s, st.Storage)
 	for _, show := range st.sections {
 		show()
 	}
-	fmt.Fprintf(s.Out, "\n%s, %s, %s, %s, %s\n", nodeCount(st.Members), command.Plural(len(st.Clusters), "cluster"), command.Plural(len(st.Storage), "persistent instance"), command.Plural(st.Sources, "source"), command.Plural(st.Mappings, "mapping"))
+	fmt.Fprintf(s.Out, "\n%s, %s, %s, %s, %s\n", nodeCount(st.Members), command.Plural(len(st.Clusters), "cluster"), findings.CountInstances(st.Storage), command.Plural(st.Sources, "source"), command.Plural(st.Mappings, "mapping"))
 	printFindings(s, st, "NOTICES", st.listed(true))
 	if degraded := st.listed(false); len(degraded) > 0 {
 		printFindings(s, st, "DEGRADED", causesFirst(degraded))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/lib/findings"
+	"github.com/framedb/framedb/internal/lib/naming"
 	"github.com/framedb/framedb/internal/lib/retry"
 	"github.com/framedb/framedb/internal/routing/placement"
 	"github.com/framedb/framedb/raftstore/state"
@@ -196,7 +197,7 @@ func onlyCopyOn(v *state.View, name wire.NodeName) string {
 		hasFiles := p.Bodies != nil && p.Bodies.Node == name
 		hasDatabase := p.InAgentPod() && p.Status.Owner == name
 		if (hasFiles || hasDatabase) && p.Status.Phase != wire.PhaseRemoving {
-			return "the data of " + findings.NameOf(p)
+			return "the data of " + naming.Instance(p)
 		}
 	}
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/lib/findings"
+	"github.com/framedb/framedb/internal/lib/naming"
 	"github.com/framedb/framedb/internal/persistent/copies"
 	"github.com/framedb/framedb/internal/persistent/sqlstore"
 )
@@ -77,7 +78,7 @@ func limitingDisk(disks []memberDisk) memberDisk {
 
 func fullMemberFinding(p *wire.PersistentInstance, node wire.NodeName) wire.Finding {
 	return wire.Finding{Grade: wire.GradeWarning, Check: findings.Disk, Node: node, Storage: p.ID,
-		What:    fmt.Sprintf("%s will soon refuse puts: the disk of node %s is full, and its database is using up storage_min_free", findings.NameOf(p), node),
+		What:    fmt.Sprintf("%s will soon refuse puts: the disk of node %s is full, and its database is using up storage_min_free", naming.Instance(p), node),
 		Remedy:  "Free some space on that node, or move its copy.",
 		Command: copies.MoveCommand(p.ID, p.Layout().IsBucket(), node)}
 }

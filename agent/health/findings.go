@@ -22,6 +22,7 @@ import (
 	"github.com/framedb/framedb/internal/lib/crashlog"
 	"github.com/framedb/framedb/internal/lib/findings"
 	"github.com/framedb/framedb/internal/lib/freespace"
+	"github.com/framedb/framedb/internal/lib/naming"
 	"github.com/framedb/framedb/internal/lib/shell"
 	"github.com/framedb/framedb/internal/routing/placement"
 	"github.com/framedb/framedb/internal/routing/pool"
@@ -175,14 +176,15 @@ func (n *Parts) addressFindings() []wire.Finding {
 // ConnectionFindings reports the databases that have refused this agent a connection.
 func (n *Parts) ConnectionFindings() (list []wire.Finding) {
 	for _, id := range n.Objects.Refusing() {
-		if _, exists := n.Store.View().Persistent(id); !exists {
+		p, exists := n.Store.View().Persistent(id)
+		if !exists {
 			continue
 		}
 
 		list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: findings.FrameDBs, Node: n.Node, Storage: id,
-			What:    fmt.Sprintf("persistent instance %s has recently refused node %s: too many connections", id, n.Node),
+			What:    fmt.Sprintf("%s has recently refused node %s: too many connections", naming.Instance(p), n.Node),
 			Remedy:  "Raise the database's max_connections to eight for each agent and program, and max_prepared_stmt_count to 50 for each connection.",
-			Command: "framedb storage info " + string(id)})
+			Command: naming.Command(p, "info")})
 	}
 	return list
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/lib/findings"
 	"github.com/framedb/framedb/internal/lib/freespace"
+	"github.com/framedb/framedb/internal/lib/naming"
 	"github.com/framedb/framedb/internal/lib/shell"
 	"github.com/framedb/framedb/internal/persistent/buckets"
 	"github.com/framedb/framedb/internal/persistent/buckets/folders"
@@ -142,7 +143,8 @@ func (s *SpaceMonitor) measure(ctx context.Context, p *wire.PersistentInstance) 
 	s.hadRoom.Store(p.ID, room >= ampleRoom)
 	if room < minRoom {
 		found = append(found, wire.Finding{Grade: wire.GradeWrong, Check: findings.Disk, Node: s.Node, Storage: p.ID,
-			What:   fmt.Sprintf("persistent instance %s refuses puts: the disk of node %s is full, apart from storage_min_free", p.ID, limit.node),
+			What: fmt.Sprintf("%s refuses puts: the disk of node %s is full, apart from storage_min_free",
+				naming.Instance(p), limit.node),
 			Remedy: s.fullDiskRemedy(p, s.dirOf(p)), Command: shell.Join("df", "-h", s.dirOf(p))})
 	} else if len(disks) == copies.Count && disks[0].room() < minRoom {
 		found = append(found, fullMemberFinding(p, disks[0].node))
@@ -244,7 +246,7 @@ func (s *SpaceMonitor) unwritable(p *wire.PersistentInstance, folder string) []w
 	}
 
 	return []wire.Finding{{Grade: wire.GradeWrong, Check: findings.Disk, Node: s.Node, Storage: p.ID,
-		What:   fmt.Sprintf("%s cannot make new files, so puts fail: %s on node %s %s", findings.NameOf(p), folder, s.Node, why),
+		What:   fmt.Sprintf("%s cannot make new files, so puts fail: %s on node %s %s", naming.Instance(p), folder, s.Node, why),
 		Remedy: remedy, Command: shell.Join("df", "-i", folder)}}
 }
 

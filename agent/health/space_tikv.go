@@ -8,6 +8,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/lib/findings"
+	"github.com/framedb/framedb/internal/lib/naming"
 	"github.com/framedb/framedb/internal/persistent/buckets"
 	"github.com/framedb/framedb/internal/persistent/sqlstore"
 	"github.com/framedb/framedb/internal/persistent/tikv"
@@ -84,10 +85,10 @@ func volumeFindings(p *wire.PersistentInstance, space tikv.Space) []wire.Finding
 		Remedy: "Delete objects; TiKV frees their space after 10 minutes at the earliest, and that of large ones only when half of a file is dead. Or raise --size, if the storage class allows expansion."}
 	switch {
 	case space.Room() < minRoom:
-		f.Grade, f.What = wire.GradeWrong, fmt.Sprintf("persistent instance %s refuses puts: its TiKV volumes are full, apart from what deletes need", p.ID)
+		f.Grade, f.What = wire.GradeWrong, fmt.Sprintf("%s refuses puts: its TiKV volumes are full, apart from what deletes need", naming.Instance(p))
 	case space.Used > space.Usable/100*nearlyFull:
-		f.Grade, f.What = wire.GradeWarning, fmt.Sprintf("persistent instance %s uses %d %% of the %.1f GiB that fit on its TiKV volumes",
-			p.ID, 100*space.Used/space.Usable, float64(space.Usable)/(1<<30))
+		f.Grade, f.What = wire.GradeWarning, fmt.Sprintf("%s uses %d %% of the %.1f GiB that fit on its TiKV volumes",
+			naming.Instance(p), 100*space.Used/space.Usable, float64(space.Usable)/(1<<30))
 	default:
 		return nil
 	}

@@ -254,7 +254,7 @@ func (s *Sample) groupFindings(cluster wire.ClusterName, now time.Time) []wire.F
 			f.Remedy = moreConsumers(g) + ", or lower its keep_last."
 		}
 		if end.Group == recorded.Group(f.Source) {
-			f.Remedy, f.Command = "The group records the source. Check the free space on the agents' disks, and the recording's persistent instance.", "framedb doctor"
+			f.Remedy, f.Command = "The group records the source. Check the free space on the agents' disks, and in the instance that stores the recording.", "framedb doctor"
 		}
 		list = append(list, f)
 	}

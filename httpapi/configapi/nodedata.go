@@ -6,6 +6,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/lib/findings"
+	"github.com/framedb/framedb/internal/lib/naming"
 	"github.com/framedb/framedb/internal/lib/shell"
 	"github.com/framedb/framedb/internal/persistent/recorded"
 	"github.com/framedb/framedb/internal/routing/placement"
@@ -41,10 +42,7 @@ func (s *Service) checkHasNoData(v *state.View, name wire.NodeName) error {
 	}
 
 	p := instances[0]
-	remedy := "framedb storage remove " + string(p.ID)
-	if p.Layout().IsBucket() {
-		remedy = "framedb bucket remove " + string(p.ID)
-	}
+	remedy := naming.Command(p, "remove")
 	if of, found := recordingOnlyInto(v, p); found {
 		remedy = fmt.Sprintf("framedb recording start %s --to NEW, which also stores what waits on other nodes, and then %s", recorded.Argument(of), remedy)
 	}
@@ -53,7 +51,7 @@ func (s *Service) checkHasNoData(v *state.View, name wire.NodeName) error {
 	if p.Bodies != nil && p.Bodies.Node == name {
 		keep += ", or put its disk into another node and run framedb bucket adopt " + string(p.ID) + " there"
 	}
-	return wire.Errorf(wire.CodeConflict, "node %q has the data of %s: %s. If it is lost for good, first run %s", name, findings.NameOf(p), keep, remedy)
+	return wire.Errorf(wire.CodeConflict, "node %q has the data of %s: %s. If it is lost for good, first run %s", name, naming.Instance(p), keep, remedy)
 }
 
 // checkHasNoLink refuses to remove a node without which a link would stay unavailable.

@@ -7,6 +7,7 @@ import (
 	"github.com/framedb/framedb/httpapi/control"
 	"github.com/framedb/framedb/httpapi/web"
 	"github.com/framedb/framedb/internal/lib/findings"
+	"github.com/framedb/framedb/internal/lib/naming"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -71,7 +72,7 @@ func (s *Service) RemoveStorage(c *gin.Context) (web.Reply, error) {
 	}
 	row, gone, err := s.cfg.Control.RemoveStorage(c, id)
 	if err == nil && !gone {
-		err = control.Unremoved(c, control.NounOf(&row), string(id))
+		err = control.Unremoved(c, naming.Group(&row), string(id))
 	}
 	return web.Reply{Body: row}, err
 }

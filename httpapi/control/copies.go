@@ -11,6 +11,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/lib/naming"
 	"github.com/framedb/framedb/internal/lib/units"
 	"github.com/framedb/framedb/internal/persistent/bodies"
 	"github.com/framedb/framedb/internal/persistent/copies"
@@ -143,7 +144,7 @@ func (s *Service) planMove(id wire.FrameDBID, in wire.MoveStorage) (cmd state.Se
 		return cmd, wire.Errorf(wire.CodeConflict, "only a bucket on a node, and a member of three copies, can move, and %s is neither: "+
 			"give it three with --copies 3, or create another instance, and copy with framedb object cp", id)
 	case row.Status.Phase == wire.PhaseRemoving:
-		return cmd, wire.Errorf(wire.CodeConflict, "persistent instance %q is being removed", id)
+		return cmd, wire.Errorf(wire.CodeConflict, "%s %q is being removed", naming.Noun(row), id)
 	}
 
 	stored, err := copies.Load(v, row)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/web"
+	"github.com/framedb/framedb/internal/lib/naming"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -134,6 +135,11 @@ func (s *Service) commit(ctx context.Context, id wire.RequestID, cmd state.Comma
 	defer cancel()
 
 	res, err := s.cfg.Store.Propose(ctx, id, cmd)
+	if res.Err != nil {
+		refusal := *res.Err // the original belongs to the store
+		refusal.Message = naming.Reword(refusal.Message, s.cfg.Store.View().Persistent)
+		return res, &refusal
+	}
 	if err == nil && s.cfg.Groups != nil {
 		s.cfg.Groups.Committed(ctx, cmd, res.Index)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/web"
 	"github.com/framedb/framedb/internal/lib/findings"
+	"github.com/framedb/framedb/internal/lib/naming"
 	"github.com/framedb/framedb/internal/lib/units"
 	"github.com/framedb/framedb/internal/transfer/backup"
 	"github.com/framedb/framedb/raftstore/state"
@@ -184,13 +185,13 @@ func (s *Service) awaitRow(
 	case err != nil, !waits(c):
 		return row, err
 	case isRemoved:
-		return row, wire.Errorf(wire.CodeConflict, "%s was removed before it was ready", findings.NameOf(&row))
+		return row, wire.Errorf(wire.CodeConflict, "%s was removed before it was ready", naming.Instance(&row))
 	case isDone(&row):
 		return row, nil
 	case row.Status.Phase == wire.PhaseReady:
-		return row, timedOut(c, NounOf(&row), string(row.ID), "has not finished the change yet")
+		return row, timedOut(c, naming.Group(&row), string(row.ID), "has not finished the change yet")
 	}
-	return row, Unfinished(c, NounOf(&row), string(row.ID), row.Status.Phase, row.Status.Reason)
+	return row, Unfinished(c, naming.Group(&row), string(row.ID), row.Status.Phase, row.Status.Reason)
 }
 
 // isSameInstance tells an instance from a later one of its name. A bucket that moves gets another CreateIndex.
@@ -199,14 +200,6 @@ func isSameInstance(a, b *wire.PersistentInstance) bool {
 		return a.Bodies.Identity == b.Bodies.Identity
 	}
 	return a.CreateIndex == b.CreateIndex
-}
-
-// NounOf returns the noun of the command line for an instance.
-func NounOf(p *wire.PersistentInstance) string {
-	if p.Layout().IsBucket() {
-		return "bucket"
-	}
-	return "storage"
 }
 
 // RemoveStorage removes a persistent instance with its data, and waits until it is gone or

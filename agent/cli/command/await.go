@@ -9,6 +9,7 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/lib/naming"
 )
 
 // ErrNotYet is returned when --wait expires. The agent continues the work.
@@ -30,7 +31,7 @@ func ClusterState(c *wire.Cluster) RowState {
 
 func StorageState(p *wire.PersistentInstance) RowState {
 	reached := p.Status.Phase == wire.PhaseReady && p.Status.ObservedGeneration >= p.Generation
-	return RowState{"storage", string(p.ID), p.Status.Phase, p.ModifyIndex, reached}
+	return RowState{naming.Group(p), string(p.ID), p.Status.Phase, p.ModifyIndex, reached}
 }
 
 // Await watches a row until it matches its spec, it is removed, or wait expires. It calls

@@ -297,7 +297,7 @@ func (r *report) passed(f *facts) {
 		{CheckLabels, "every tag that is needed is carried by a live node"},
 		{CheckGroups, "no consumer group is stuck, abandoned or skipping frames"},
 		{CheckFailover, "change a master with framedb cluster failover NAME; SENTINEL FAILOVER can lose writes and gets NOPERM"},
-		{CheckFrameDBs, findings.Count(len(s.Clusters), "cluster") + " and " + findings.Count(len(s.Storage), "persistent instance") + ", nothing is degraded"},
+		{CheckFrameDBs, findings.Count(len(s.Clusters), "cluster") + " and " + findings.CountInstances(s.Storage) + ", nothing is degraded"},
 	} {
 		if r.clean(c.check) {
 			r.ok(c.check, "%s", c.summary)

@@ -3,6 +3,7 @@ package storage
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -42,6 +43,17 @@ func otherInstances(ctx context.Context, c *client.Client) ([]string, error) {
 
 	clusters, err := command.ClusterNames(ctx, c, "")
 	return append(command.NamesOf(stored, func(p wire.PersistentInstance) wire.FrameDBID { return p.ID }), clusters...), err
+}
+
+// explainUnknown replaces the error of a route for all persistent instances if no bucket has the name.
+func explainUnknown(ctx context.Context, s *command.Session, name wire.FrameDBID, err error) error {
+	if !errors.Is(err, wire.ErrNotFound) {
+		return err
+	}
+	if _, unknown := s.Client.BucketsNamed(ctx, name); errors.Is(unknown, wire.ErrNotFound) {
+		return unknown
+	}
+	return err
 }
 
 // someNames lists the first few names, and counts the rest.

@@ -122,7 +122,7 @@ func needsRebuild(ctx context.Context, s *command.Session, p *wire.PersistentIns
 func repairBucket(ctx context.Context, s *command.Session, name wire.FrameDBID, target string, wait time.Duration) error {
 	p, err := s.Client.PersistentInstance(ctx, name)
 	if err != nil {
-		return err
+		return explainUnknown(ctx, s, name, err)
 	}
 
 	report, err := rebuildIfDamaged(ctx, s, &p, wait)

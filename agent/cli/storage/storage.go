@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/framedb/framedb/agent/cli/command"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/lib/findings"
+	"github.com/framedb/framedb/internal/lib/naming"
 )
 
 func storageCommand(a *command.App) *cobra.Command {
@@ -28,7 +30,7 @@ processor time of a bucket's. list, info and update also cover the database of a
 
 func listStorage(ctx context.Context, s *command.Session, _ []string) error {
 	all, err := s.Client.PersistentInstances(ctx)
-	return s.Result(command.NotNil(all), err, func() { StorageTable(s, all) })
+	return s.Result(command.NotNil(all), err, func() { storageTable(s, "STORAGE", all) })
 }
 
 func showStorage(ctx context.Context, s *command.Session, args []string) error {
@@ -44,8 +46,23 @@ func MarkStale(status *wire.StorageStatus) {
 	status.Ready = wire.StorageReplicas{}
 }
 
-func StorageTable(s *command.Session, all []wire.PersistentInstance) {
-	t := command.NewTable(s.Out, "STORAGE", "NODE TAG", "PHASE", "ENGINE", "READY", "SIZE", "URL", "OWNER", "REASON")
+// PrintStatus prints the tables of framedb status: one of the buckets, and one of the other instances.
+func PrintStatus(s *command.Session, all []wire.PersistentInstance) {
+	groups := map[string][]wire.PersistentInstance{}
+	for _, p := range all {
+		groups[naming.Group(&p)] = append(groups[naming.Group(&p)], p)
+	}
+
+	for _, group := range slices.Sorted(maps.Keys(groups)) {
+		instances := groups[group]
+		fmt.Fprintln(s.Out)
+		storageTable(s, strings.ToUpper(group), command.WorstFirst(instances, storageUrgency))
+		s.NoteMore(len(instances), naming.List(&instances[0]))
+	}
+}
+
+func storageTable(s *command.Session, heading string, all []wire.PersistentInstance) {
+	t := command.NewTable(s.Out, heading, "NODE TAG", "PHASE", "ENGINE", "READY", "SIZE", "URL", "OWNER", "REASON")
 	for i := range all {
 		p := &all[i]
 		t.Row(p.ID, p.NodeTag, p.Status.Phase, p.Status.Engine, readyServers(p), sizeOf(p), p.Status.URL, p.Status.Owner, s.Advice(p.Status.Reason))
@@ -114,7 +131,7 @@ func countServers(p *wire.PersistentInstance) (ready, wanted int) {
 	return have.PD + have.TiKV + have.TiDB, want.PD + want.TiKV + want.TiDB
 }
 
-func StorageUrgency(p *wire.PersistentInstance) int {
+func storageUrgency(p *wire.PersistentInstance) int {
 	return slices.Index([]wire.Phase{wire.PhaseReady, wire.PhaseRemoving, wire.PhaseCreating, findings.PhaseUnknown, wire.PhaseDegraded}, p.Status.Phase)
 }
 

@@ -234,7 +234,7 @@ func printStored(ctx context.Context, s *command.Session, verb string, p wire.Pe
 	if err != nil && !errors.Is(err, command.ErrNotYet) {
 		return err
 	}
-	printed := s.Print(p, func() { StorageTable(s, []wire.PersistentInstance{p}) })
+	printed := s.Print(p, func() { storageTable(s, "STORAGE", []wire.PersistentInstance{p}) })
 	if note := oneCopyNote(&p); note != "" {
 		s.Note("%s", note)
 	}

@@ -94,7 +94,8 @@ If --wait expires, the move continues and the exit code is 5.`,
 		Example:           "  framedb bucket move archive --to n3\n  framedb bucket move corpus --from n2\n  framedb bucket move corpus --from n2 --to n2",
 		ValidArgsFunction: a.CompleteFrom(1, command.BucketNames, nil),
 		RunE: a.Run(func(ctx context.Context, s *command.Session, args []string) error {
-			return fl.run(ctx, s, "bucket", wire.FrameDBID(args[0]))
+			name := wire.FrameDBID(args[0])
+			return explainUnknown(ctx, s, name, fl.run(ctx, s, "bucket", name))
 		}),
 	}
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/lib/findings"
+	"github.com/framedb/framedb/internal/lib/naming"
 	"github.com/framedb/framedb/internal/persistent/recorded"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -96,14 +97,9 @@ func (r *Recorder) noteDetour(to destination) {
 
 // waitingFinding explains why the segments for a destination are not stored.
 func (r *Recorder) waitingFinding(p *wire.PersistentInstance, cause error) wire.Finding {
-	command := "framedb storage list"
-	if p.Layout().IsBucket() {
-		command = "framedb bucket list"
-	}
-
 	return wire.Finding{Grade: wire.GradeWrong, Storage: p.ID,
-		What: fmt.Sprintf("recordings for %s wait on the disk of node %s: %v", findings.NameOf(p), r.cfg.Node, cause),
+		What: fmt.Sprintf("recordings for %s wait on the disk of node %s: %v", naming.Instance(p), r.cfg.Node, cause),
 		Remedy: "Remove the cause. The agent retries by itself, and deletes the oldest segments when its spool is full. " +
 			"If the instance is lost, framedb recording start SOURCE --to NEW stores them in another.",
-		Command: command}
+		Command: naming.List(p)}
 }

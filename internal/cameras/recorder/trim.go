@@ -8,6 +8,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/cameras/recording"
 	"github.com/framedb/framedb/internal/lib/findings"
+	"github.com/framedb/framedb/internal/lib/naming"
 	"github.com/framedb/framedb/internal/lib/retry"
 )
 
@@ -76,7 +77,7 @@ func (r *Recorder) trim(ctx context.Context, p *wire.PersistentInstance) error {
 func trimFinding(p *wire.PersistentInstance, done recording.Trimmed, limit float64) wire.Finding {
 	f := wire.Finding{Grade: wire.GradeWarning, Notice: true, Storage: p.ID,
 		What: fmt.Sprintf("only %.1f hours of recordings fit into %s: its oldest segments are deleted early, above %.1f GiB of objects",
-			done.Kept.Hours(), findings.NameOf(p), limit/(1<<30)),
+			done.Kept.Hours(), naming.Instance(p), limit/(1<<30)),
 		Remedy: "Raise --size, or lower --record-keep.", Command: findings.DoubleSize(p)}
 
 	if share := 100 * float64(done.Others) / limit; share >= nameOthersAbove {

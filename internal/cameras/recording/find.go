@@ -134,7 +134,7 @@ func search(ctx context.Context, instances []Instance, source wire.SourceID, p w
 			if err != nil {
 				mu.Lock()
 				defer mu.Unlock()
-				failed, cause = append(failed, in.ID), errors.Join(cause, fmt.Errorf("persistent instance %s: %w", in.ID, err))
+				failed, cause = append(failed, in.ID), errors.Join(cause, fmt.Errorf("instance %s: %w", in.ID, err))
 			}
 			return nil
 		})
@@ -191,7 +191,7 @@ func Find(ctx context.Context, instances []Instance, source wire.SourceID, p wir
 }
 
 func unanswered(source wire.SourceID, cause error) error {
-	return wire.Errorf(wire.CodeUnavailable, "no recording of %s was found, but not all persistent instances have answered (see framedb storage list): %v", source, cause)
+	return wire.Errorf(wire.CodeUnavailable, "no recording of %s was found, but not all instances have answered (see framedb status): %v", source, cause)
 }
 
 // CheckPictures returns an ErrNotFound if what Find has returned is results.

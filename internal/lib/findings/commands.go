@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/lib/naming"
 	"github.com/framedb/framedb/internal/lib/shell"
 	"github.com/framedb/framedb/internal/lib/units"
 )
@@ -55,9 +56,9 @@ func MoveLinkCommand(link *wire.LinkStatus) string {
 }
 
 // addressesCommand returns the command that gives an external database other addresses.
-func addressesCommand(id wire.FrameDBID, external wire.ExternalStorage) string {
-	words := []string{"framedb", "storage", "update", string(id), "--external", "ADDRESSES"}
-	return shell.Join(append(words, externalFlags(external)...)...)
+func addressesCommand(p *wire.PersistentInstance) string {
+	words := []string{"framedb", naming.Group(p), "update", string(p.ID), "--external", "ADDRESSES"}
+	return shell.Join(append(words, externalFlags(*p.External)...)...)
 }
 
 // externalFlags lacks the addresses.

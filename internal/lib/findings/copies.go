@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/lib/naming"
 )
 
 // ThreeCopies is the remedy for a persistent instance that has fewer copies than its owner expects.
@@ -16,8 +17,8 @@ func OneCopy(p *wire.PersistentInstance, driver string) string {
 	if driver != "process" || p.External != nil || p.Replicas.TiKV < 2 {
 		return ""
 	}
-	return fmt.Sprintf("persistent instance %s asks for %d TiKV servers, but outside Kubernetes it is one server with one copy of its data",
-		p.ID, p.Replicas.TiKV)
+	return fmt.Sprintf("%s asks for %d TiKV servers, but outside Kubernetes it is one server with one copy of its data",
+		naming.Instance(p), p.Replicas.TiKV)
 }
 
 // OneCopyNotes returns that sentence with its remedy, for the answer to a request.
@@ -83,7 +84,7 @@ func incompleteCopies(s *wire.Status, now time.Time) (list []wire.Finding) {
 
 		if at := p.Status.ForcedAt; now.Sub(at) < lossIsReportedFor {
 			list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: FrameDBs, Storage: p.ID,
-				What:   fmt.Sprintf("%s may have lost its last writes, because a move was forced at %s", NameOf(&p), at.Format(time.RFC3339)),
+				What:   fmt.Sprintf("%s may have lost its last writes, because a move was forced at %s", naming.Instance(&p), at.Format(time.RFC3339)),
 				Remedy: "Write again what your programs wrote just before the outage. This finding ends after an hour."})
 		}
 	}
@@ -93,8 +94,8 @@ func incompleteCopies(s *wire.Status, now time.Time) (list []wire.Finding) {
 // missingMembers has a finding for each incomplete member. Without a leader, nobody counts the copies.
 func missingMembers(s *wire.Status, p *wire.PersistentInstance) (list []wire.Finding) {
 	if p.Status.Phase == PhaseUnknown && p.Layout().HasCopies && s.Leader == "" {
-		return []wire.Finding{{Grade: wire.GradeWrong, Check: FrameDBs, Storage: p.ID, Command: "framedb storage info " + string(p.ID),
-			What:   fmt.Sprintf("%s may be unavailable: %s", NameOf(p), p.Status.Reason),
+		return []wire.Finding{{Grade: wire.GradeWrong, Check: FrameDBs, Storage: p.ID, Command: naming.Command(p, "info"),
+			What:   fmt.Sprintf("%s may be unavailable: %s", naming.Instance(p), p.Status.Reason),
 			Remedy: "It needs two of its three nodes. Start the nodes that are down."}}
 	}
 
@@ -103,8 +104,8 @@ func missingMembers(s *wire.Status, p *wire.PersistentInstance) (list []wire.Fin
 			continue
 		}
 
-		f := wire.Finding{Grade: wire.GradeWarning, Check: FrameDBs, Storage: p.ID, Command: "framedb storage info " + string(p.ID),
-			What:   fmt.Sprintf("%s has %d of its %d copies; the one on %s is not complete: %s", NameOf(p), p.Status.CompleteCopies, p.Copies, m.Node, m.Reason),
+		f := wire.Finding{Grade: wire.GradeWarning, Check: FrameDBs, Storage: p.ID, Command: naming.Command(p, "info"),
+			What:   fmt.Sprintf("%s has %d of its %d copies; the one on %s is not complete: %s", naming.Instance(p), p.Status.CompleteCopies, p.Copies, m.Node, m.Reason),
 			Remedy: "If that does not pass, look at that node and the log of its agent."}
 		if m.Command != "" {
 			f.Remedy, f.Command = "Bring that copy back, or make a new one.", m.Command

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/lib/naming"
 )
 
 // These take the place of a ready phase and of a good health in answers, while a node that is down
@@ -102,7 +103,7 @@ func remedyForData(instances []*wire.PersistentInstance) (remedy, command string
 			return remedy, fmt.Sprintf("framedb bucket adopt %s --node NEW", p.ID)
 		}
 	}
-	return remedy + "remove each of these instances and then the node, and restore backups into new instances.", "framedb storage list"
+	return remedy + "remove each of these instances and then the node, and restore backups into new instances.", naming.List(instances[0])
 }
 
 // someIDs lists the first few instances, and counts the others.

@@ -33,7 +33,7 @@ func TestFindingsOfANodeWithAnInstance(t *testing.T) {
 	}{
 		"bucket":              {"process", wire.StorageSpec{Bodies: &wire.Bodies{Node: "n2"}}, "", adopt},
 		"files of a bucket":   {"process", wire.StorageSpec{Bodies: &wire.Bodies{Node: "n2"}, External: external}, "", adopt},
-		"bucket in a store":   {"process", wire.StorageSpec{Bodies: &wire.Bodies{Store: "ceph"}}, "", "wrong: framedb storage list"},
+		"bucket in a store":   {"process", wire.StorageSpec{Bodies: &wire.Bodies{Store: "ceph"}}, "", "wrong: framedb bucket list"},
 		"persistent instance": {"process", wire.StorageSpec{}, "", "wrong: framedb storage list"},
 		"external database":   {"process", wire.StorageSpec{External: external}, label, ofOwner},
 		"bucket in a pod":     {"kubernetes", wire.StorageSpec{Bodies: &wire.Bodies{Node: "n2", Engine: wire.EngineMariaDB}}, "", adopt},

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/lib/naming"
 	"github.com/framedb/framedb/internal/lib/samedb"
 )
 
@@ -23,10 +24,10 @@ func sharedDatabases(s *wire.Status) (list []wire.Finding) {
 		}
 
 		list = append(list, wire.Finding{Grade: wire.GradeWarning, Check: FrameDBs, Notice: true, Storage: p.ID,
-			What: fmt.Sprintf("persistent instances %s and %s share the database %s on %s, so they overwrite and delete each other's objects",
+			What: fmt.Sprintf("the instances %s and %s share the database %s on %s, so they overwrite and delete each other's objects",
 				s.Storage[first].ID, p.ID, p.External.Database, p.External.Address),
 			Remedy:  "Unless you want that, create an instance with its own --external-database, and copy the objects that belong there.",
-			Command: "framedb storage info " + string(p.ID)})
+			Command: naming.Command(&p, "info")})
 	}
 	return list
 }

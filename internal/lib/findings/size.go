@@ -22,14 +22,6 @@ func DoubleVolumes(p *wire.PersistentInstance) string {
 	return fmt.Sprintf("framedb storage update %s --size %s", p.ID, doubled(p.StorageSize))
 }
 
-// NameOf returns the name of an instance together with its kind, such as "bucket archive".
-func NameOf(p *wire.PersistentInstance) string {
-	if p.Layout().IsBucket() {
-		return "bucket " + string(p.ID)
-	}
-	return "persistent instance " + string(p.ID)
-}
-
 func doubled(size string) string {
 	unit := strings.TrimLeft(size, "0123456789")
 	n, _ := strconv.ParseUint(strings.TrimSuffix(size, unit), 10, 63) // the size has been validated

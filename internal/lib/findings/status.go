@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/lib/naming"
 )
 
 // OfStatus applies the rules that need only a status. own lists the problems reported by
@@ -22,7 +23,7 @@ func OfStatus(s *wire.Status, own []string) []wire.Finding {
 }
 
 // OfOwner converts an owner's problem reports to findings with subjects and remedies. Each
-// sentence begins with "cluster NAME: " or "persistent instance ID: ".
+// sentence begins with "cluster NAME: ", "bucket ID: " or "persistent instance ID: ".
 func OfOwner(owner wire.NodeName, sentences []string) []wire.Finding {
 	var list []wire.Finding
 	for _, sentence := range sentences {
@@ -34,8 +35,8 @@ func OfOwner(owner wire.NodeName, sentences []string) []wire.Finding {
 		if name, ok := strings.CutPrefix(subject, "cluster "); ok {
 			f.Cluster, f.Command = wire.ClusterName(name), "framedb cluster info "+name
 			f.Remedy = cmp.Or(RedisRemedy(sentence), WaitRemedy(sentence), f.Remedy)
-		} else if id, ok := strings.CutPrefix(subject, "persistent instance "); ok {
-			f.Storage, f.Command = wire.FrameDBID(id), "framedb storage info "+id
+		} else if id, info, ok := naming.Parse(subject); ok {
+			f.Storage, f.Command = id, info
 		}
 		list = append(list, f)
 	}
@@ -61,7 +62,7 @@ func storedFindings(s *wire.Status) (list []wire.Finding) {
 	}
 	for _, p := range s.Storage {
 		if p.Status.Owner != s.Node && p.Status.Phase == wire.PhaseDegraded && !waitsForDeadNode(s, &p) {
-			list = append(list, storedFinding(s, p.Status.Owner, fmt.Sprintf("persistent instance %s: %s", p.ID, p.Status.Reason)))
+			list = append(list, storedFinding(s, p.Status.Owner, naming.Instance(&p)+": "+p.Status.Reason))
 		}
 	}
 	return list
@@ -84,8 +85,8 @@ func StartNode(node wire.NodeName) string {
 func backups(s *wire.Status) (list []wire.Finding) {
 	for _, p := range s.Storage {
 		if p.Status.BackupReason != "" {
-			list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: Backups, Storage: p.ID, Command: "framedb storage info " + string(p.ID),
-				What:   fmt.Sprintf("the scheduled backups of persistent instance %s need attention: %s", p.ID, p.Status.BackupReason),
+			list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: Backups, Storage: p.ID, Command: naming.Command(&p, "info"),
+				What:   fmt.Sprintf("the scheduled backups of %s need attention: %s", naming.Instance(&p), p.Status.BackupReason),
 				Remedy: "Remove the cause. A failed backup is retried every ten minutes."})
 		}
 	}
@@ -100,8 +101,9 @@ func downAddresses(s *wire.Status) (list []wire.Finding) {
 			continue
 		}
 
-		list = append(list, wire.Finding{Grade: wire.GradeWarning, Check: FrameDBs, Storage: p.ID, Command: addressesCommand(p.ID, *p.External),
-			What:   fmt.Sprintf("persistent instance %s uses %s, and cannot fall back on %s", p.ID, strings.TrimPrefix(p.Status.URL, "mysql://"), p.Status.AddressReason),
+		list = append(list, wire.Finding{Grade: wire.GradeWarning, Check: FrameDBs, Storage: p.ID, Command: addressesCommand(&p),
+			What: fmt.Sprintf("%s uses %s, and cannot fall back on %s",
+				naming.Instance(&p), strings.TrimPrefix(p.Status.URL, "mysql://"), p.Status.AddressReason),
 			Remedy: "Repair that database node. If it is gone for good, give the other addresses, with commas between them."})
 	}
 	return list
@@ -129,7 +131,7 @@ func missingTags(s *wire.Status) (list []wire.Finding) {
 	needed := map[wire.NodeTag]string{}
 	for _, p := range s.Storage {
 		if needsTag(&p, s.Driver) {
-			needed[p.NodeTag] = "persistent instance " + string(p.ID)
+			needed[p.NodeTag] = naming.Instance(&p)
 		}
 	}
 	for _, c := range s.Clusters {
@@ -200,6 +202,20 @@ func sharedServers(s *wire.Status) (list []wire.Finding) {
 		}
 	}
 	return list
+}
+
+// CountInstances returns "2 buckets", "1 persistent instance", or both with a comma between them.
+func CountInstances(all []wire.PersistentInstance) string {
+	counts := map[string]int{}
+	for i := range all {
+		counts[naming.Noun(&all[i])]++
+	}
+
+	var each []string
+	for _, noun := range slices.Sorted(maps.Keys(counts)) {
+		each = append(each, Count(counts[noun], noun))
+	}
+	return cmp.Or(strings.Join(each, ", "), "0 persistent instances")
 }
 
 // Count returns "1 node" or "2 nodes".

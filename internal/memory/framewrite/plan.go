@@ -161,7 +161,7 @@ func checkAnnouncement(f *Frame, targets []Target) error {
 	}
 	remedy := "enable them with: framedb source metadata " + string(f.Key.Source()) + " --groups"
 	if storage != "" {
-		remedy = "its ingestion sends frames to the persistent instance " + string(storage)
+		remedy = "its ingestion sends frames to the instance " + string(storage)
 	}
 	return wire.InField("meta", wire.Errorf(wire.CodeConflict, "source %s has no consumer groups to deliver metadata to; %s", f.Key.Source(), remedy))
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/lib/naming"
 )
 
 // rejoinTimeout is how long a new agent waits for its members.
@@ -32,7 +33,7 @@ func (r *Rejoining) Check(rows []*wire.PersistentInstance, node wire.NodeName, u
 		_, isMember := MemberOn(row, node)
 		_, hasJoined := r.joined.Load(row.ID)
 		if isMember && !hasJoined && Synced(row) > 0 && row.Status.Phase != wire.PhaseRemoving {
-			return wire.Errorf(wire.CodeUnavailable, "its copy of %s is not complete yet: see framedb storage info %s", row.ID, row.ID)
+			return wire.Errorf(wire.CodeUnavailable, "its copy of %s is not complete yet: see %s", row.ID, naming.Command(row, "info"))
 		}
 	}
 

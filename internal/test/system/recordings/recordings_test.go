@@ -162,7 +162,7 @@ func TestCameraIsRecordedAcrossAnOutageAndAKill(t *testing.T) {
 	fx.database.Kill()
 	fx.must("ingestion set gate --fps 5 --record archive --camera " + camera.URL())
 	live := fx.take(consumer, 65) // more than a segment
-	fx.expectOutput(5, "recording list gate", "not all persistent instances have answered")
+	fx.expectOutput(5, "recording list gate", "not all instances have answered")
 	fx.agent.Kill()
 	fx.database.Restart()
 	fx.agent.StartReady()
