@@ -106,6 +106,13 @@ def test_encoding_is_not_guessed_for_a_file(encoding: str) -> None:
     assert read("a.csv", data, encoding=encoding) == [{"imię": "Paweł"}]
 
 
+def test_encoding_takes_no_byte_order_from_one_zero_byte() -> None:
+    data = "一二\n三\n".encode("utf-16-le")  # begins with a zero, as ASCII does in the other byte order
+    with pytest.raises(framedb.InvalidArgumentError):
+        read("a.csv", data, encoding="utf-16")
+    assert read("a.csv", data, encoding="utf-16-le") == [{"一二": "三"}]
+
+
 TEXTS = {"a.csv": "a\n表", "a.jsonl": '{"a": "表"}', "a.json": '[{"a": "表"}]'}
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import io
-import json
 import re
 import zlib
 from collections import deque
@@ -46,14 +45,22 @@ def _encoding_of(head: bytes, given: str | None) -> str:
     if marked := encoding_of_mark(head, given):
         return marked
 
-    guess = json.detect_encoding(head)
-    wide = guess if guess.startswith("utf-16") else ""
+    wide = _unmarked_utf16(head)
     if given and not given.startswith("utf-8"):
         return wide if wide and given == "utf-16" else given
     if wide:  # its zero bytes would pass as UTF-8
         remedy = f'name its encoding, as in rows={{"encoding": "{wide}"}}'
         raise InvalidArgumentError("it is not UTF-8, and has no byte-order mark", remedy=remedy)
     return "utf-8"
+
+
+def _unmarked_utf16(head: bytes) -> str:
+    """Return the byte order that the first two characters suggest, or an empty text."""
+    if len(head) >= 4 and head[1] == head[3] == 0 and head[0] and head[2]:
+        return "utf-16-le"
+    if len(head) >= 4 and head[0] == head[2] == 0 and head[1] and head[3]:
+        return "utf-16-be"
+    return ""
 
 
 def has_undecoded_bytes(text: str) -> bool:
