@@ -459,7 +459,7 @@ func (d hungDir) End() {
 	<-d.released
 }
 
-// A camera moves KilledWithin after its stop, even if its node's disk hangs.
+// A camera moves wire.CameraKilledWithin after its stop, even if its node's disk hangs.
 func TestSecondConnectionStopsWhileFirstRecordingHangs(t *testing.T) {
 	t.Parallel()
 	server := videotest.NewCamera(t, videotest.Spec{Frames: 250}, "")
