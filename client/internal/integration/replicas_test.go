@@ -290,9 +290,14 @@ func TestReplicaWaitCoversASourcesFormerCluster(t *testing.T) {
 	wantUnconfirmed(t, err, "0 of 1")
 }
 
+// unreplicated is a backend without replicas. Each other call of it panics.
+type unreplicated struct{ objects.Backend }
+
+func (unreplicated) CanWaitForReplicas() bool { return false }
+
 func TestReplicaWaitRefusesBadOptions(t *testing.T) {
 	t.Parallel()
-	withoutReplicas := objects.New(struct{ objects.Backend }{})
+	withoutReplicas := objects.New(unreplicated{})
 
 	for wait, field := range map[replicawait.Wait]string{
 		{Replicas: -2}:                           "replicas",
