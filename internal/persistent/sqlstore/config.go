@@ -233,19 +233,21 @@ func (b *Backend) prepare(ctx context.Context, rebuilding bool) error {
 				return err
 			}
 		}
+		limits, err := b.readLimits(ctx)
+		if err != nil {
+			return err
+		}
+		b.limits = limits
+
 		order, err := b.createTables(ctx)
 		if err != nil {
 			return err
 		}
 		b.order = order
 		if b.bucket != nil {
-			if err := b.prepareWatching(ctx); err != nil {
-				return err
-			}
+			return b.prepareWatching(ctx)
 		}
-		limits, err := b.readLimits(ctx)
-		b.limits = limits
-		return err
+		return nil
 	})
 	if err != nil {
 		return err

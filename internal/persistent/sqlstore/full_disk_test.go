@@ -2,6 +2,7 @@ package sqlstore_test
 
 import (
 	"errors"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -22,6 +23,7 @@ func TestFoldersOnADiskWithoutFreeBytes(t *testing.T) {
 	t.Run("a batch is deleted key by key", func(t *testing.T) { testDeletesWithoutRoom(t, server.Database()) })
 	t.Run("deletes leave a common trace", func(t *testing.T) { testCommonTrace(t, server.Database()) })
 	t.Run("expired objects are swept", func(t *testing.T) { testExpiryWithoutRoom(t, server.Database()) })
+	t.Run("a sweep adds the table that had no room", func(t *testing.T) { testOpenWithoutRoom(t, server.Database()) })
 	t.Run("a delete that finds no room ends", func(t *testing.T) { testDeleteWithoutAnyRoom(t, server.Database()) })
 	t.Run("a watch writes nothing", func(t *testing.T) { testWatchWithoutRoom(t, server.Database()) })
 	t.Run("a batch of puts is refused in spite of leased room", func(t *testing.T) { testBatchWithoutRoom(t, server.Database()) })
@@ -125,6 +127,20 @@ func testExpiryWithoutRoom(t *testing.T, dsn string) {
 	}
 }
 
+func testOpenWithoutRoom(t *testing.T, dsn string) {
+	f := newFaulty(t, dsn)
+	f.refuseAsFull("EXISTS framedb_common_trace")
+	store := objects.New(open(t, dsn, sqlstore.Config{Connector: f, Patience: time.Second}))
+	mustPut(t, store, "a", 1, objects.PutOptions{})
+
+	_, err := store.Sweep(t.Context(), objects.SweepAges{})
+	wantSuccess(t, err)
+
+	f.refuseAsFull(ownTrace)
+	_, err = store.Sweep(t.Context(), objects.SweepAges{})
+	wantSuccess(t, err, store.Delete(t.Context(), "a", objects.Condition{}))
+}
+
 func testDeleteWithoutAnyRoom(t *testing.T, dsn string) {
 	f := newFaulty(t, dsn)
 	store := objects.New(open(t, dsn, sqlstore.Config{Connector: f, Patience: time.Millisecond}))
@@ -154,5 +170,28 @@ func testWatchWithoutRoom(t *testing.T, dsn string) {
 	wantSuccess(t, err)
 	if puts, err := catalog.PutsAfter(t.Context(), "", bodies.WatchPosition{}); len(puts.Puts) != 3 {
 		t.Errorf("got %d puts and %v, want 3", len(puts.Puts), err)
+	}
+}
+
+// MariaDB answers some queries through a temporary file, which a full disk refuses.
+func TestFoldersAreListedAndDeletedWithoutTemporaryFiles(t *testing.T) {
+	t.Parallel()
+	ctx, temporary := t.Context(), t.TempDir()
+	server := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--tmpdir="+temporary)
+
+	buckets := map[string]*bodies.Bucket{server.Database(): nil, server.Database(): newBucketConfig()}
+	for dsn, bucket := range buckets {
+		putAll(t, open(t, dsn, sqlstore.Config{Bucket: bucket}), treeKeys(objects.MaxPage, 2))
+	}
+	wantSuccess(t, os.RemoveAll(temporary))
+
+	for dsn, bucket := range buckets {
+		store := objects.New(open(t, dsn, sqlstore.Config{Bucket: bucket}))
+
+		page, err := store.List(ctx, objects.ListOptions{Delimiter: "/", Limit: objects.MaxPage})
+		if len(page.Folders) != objects.MaxPage || err != nil {
+			t.Errorf("got %d folders and %v, want %d", len(page.Folders), err, objects.MaxPage)
+		}
+		wantSuccess(t, store.Delete(ctx, "00000/00", objects.Condition{}))
 	}
 }

@@ -58,8 +58,8 @@ func (b *Backend) createTables(ctx context.Context) (o keyOrder, err error) {
 
 	var collation sql.NullString
 	var ignoresSpaces, pads bool
-	err = b.db.QueryRowContext(ctx, "SELECT collation_name, 'a' COLLATE "+mayPad+" = 'a ', 'a\t' COLLATE "+mayPad+" < 'a'"+
-		" FROM information_schema.columns WHERE table_schema = DATABASE() AND table_name = 'data_table' AND column_name = 'key'").Scan(&collation, &ignoresSpaces, &pads)
+	query := "SELECT 'a' COLLATE " + mayPad + " = 'a ', 'a\t' COLLATE " + mayPad + " < 'a', " + b.keyCollation()
+	err = b.db.QueryRowContext(ctx, query).Scan(&ignoresSpaces, &pads, &collation)
 	if err != nil {
 		return o, err
 	}
@@ -74,6 +74,16 @@ func (b *Backend) createTables(ctx context.Context) (o keyOrder, err error) {
 		return padding, nil
 	}
 	return trimming, nil
+}
+
+// keyCollation returns the end of a query for the collation of data_table's keys. MariaDB reads
+// information_schema.columns through a temporary file, for which a full disk has no room.
+func (b *Backend) keyCollation() string {
+	if engineOf(b.limits.Engine) == wire.EngineMariaDB {
+		return "COLLATION(MAX(`key`)) FROM data_table WHERE FALSE"
+	}
+	return "collation_name FROM information_schema.columns" +
+		" WHERE table_schema = DATABASE() AND table_name = 'data_table' AND column_name = 'key'"
 }
 
 // createMissing runs a CREATE TABLE IF NOT EXISTS, unless the table exists. On Galera, even one that

@@ -133,7 +133,8 @@ func (b *Backend) sweepCommonTrace(ctx context.Context, old string, age int64) e
 	}
 
 	found, err := list[int](ctx, b, "SELECT id FROM framedb_common_trace WHERE "+old, age)
-	if noSuchTable(err) {
+	if noSuchTable(err) { // the disk may have been full at Open
+		b.prepareCommonTrace(ctx)
 		return nil
 	} else if err != nil || len(found) == 0 {
 		return err
