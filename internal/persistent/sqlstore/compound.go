@@ -20,9 +20,6 @@ func compound(statements ...string) string {
 // failWithoutRow ends a compound statement if the step before has changed no row.
 const failWithoutRow = "IF ROW_COUNT() = 0 THEN SIGNAL SQLSTATE '45000'; END IF"
 
-// signalled is the number of the error of failWithoutRow.
-const signalled = 1644
-
 // maxCompound is the size of the largest value that gains. MariaDB copies the parameters of such a statement several times.
 const maxCompound = 32 << 10
 
@@ -78,8 +75,5 @@ func (h *lockedKey) dropsByCompound() bool {
 func (h *lockedKey) dropByCompound(ctx context.Context) error {
 	_, err := h.tx.StmtContext(ctx, h.b.stmt.wholeDrop).ExecContext(ctx,
 		string(h.key), len(h.key), []byte(h.key), h.b.traceOf(h.key, h.created), h.now, -h.size, h.b.chooseSlot())
-	if hasNumber(err, signalled) {
-		return h.b.errFenced()
-	}
 	return err
 }

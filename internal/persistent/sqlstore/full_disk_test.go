@@ -22,6 +22,7 @@ func TestFoldersOnADiskWithoutFreeBytes(t *testing.T) {
 
 	t.Run("a batch is deleted key by key", func(t *testing.T) { testDeletesWithoutRoom(t, server.Database()) })
 	t.Run("deletes leave a common trace", func(t *testing.T) { testCommonTrace(t, server.Database()) })
+	t.Run("each delete renews the common trace", func(t *testing.T) { testCommonTraceIsRenewed(t, server.Database()) })
 	t.Run("expired objects are swept", func(t *testing.T) { testExpiryWithoutRoom(t, server.Database()) })
 	t.Run("a sweep adds the table that had no room", func(t *testing.T) { testOpenWithoutRoom(t, server.Database()) })
 	t.Run("a delete that finds no room ends", func(t *testing.T) { testDeleteWithoutAnyRoom(t, server.Database()) })
@@ -110,6 +111,28 @@ func testCommonTrace(t *testing.T, dsn string) {
 			}
 			mustExec(t, db, "UPDATE framedb_common_trace SET touched = touched - 121000")
 		}
+	}
+}
+
+func testCommonTraceIsRenewed(t *testing.T, dsn string) {
+	ctx, db := t.Context(), plain(t, dsn)
+	b := open(t, dsn, sqlstore.Config{Bucket: newBucketConfig()})
+	store, keys := objects.New(b), putNumbered(t, b, 3)
+	_, err := b.SetRoom(ctx, sqlstore.Disk{MinFree: 256 << 20})
+	wantSuccess(t, err)
+
+	// A batch does not wait for a refusal.
+	_, err = store.DeleteMany(ctx, keys[:2])
+	if got := number(t, db, "SELECT COUNT(*) FROM framedb_uploads"); got != 0 || err != nil {
+		t.Errorf("got %d traces of single objects and %v, want none", got, err)
+	}
+
+	mustExec(t, db, "UPDATE framedb_common_trace SET touched = touched - 121000")
+	wantSuccess(t, store.Delete(ctx, keys[2], objects.Condition{}))
+
+	_, err = store.Sweep(ctx, objects.SweepAges{})
+	if got := number(t, db, "SELECT COUNT(*) FROM framedb_common_trace"); got != 1 || err != nil {
+		t.Errorf("got %d common traces and %v after a sweep, want 1", got, err)
 	}
 }
 

@@ -131,6 +131,17 @@ func TestFoldersTakeFewRowReads(t *testing.T) {
 	}
 }
 
+func TestSkimOfALinkEndsWithItsFiles(t *testing.T) {
+	t.Parallel()
+	dsn := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0").Database()
+	links := linkAll(t, open(t, dsn, sqlstore.Config{Bucket: newBucketConfig()}), []string{"a/1", "b/1"})
+	wantSuccess(t, links.PutFiles(t.Context(), 2, []bodies.LinkedFile{{Key: "c/1"}}))
+
+	if files, err := links.SkimFiles(t.Context(), 1, "", "/", "", 10); len(files) != 2 || err != nil {
+		t.Errorf("got %+v and %v, want the two folders of the first link", files, err)
+	}
+}
+
 func treeKeys(folders, keysInEach int) (keys []string) {
 	for i := range folders * keysInEach {
 		keys = append(keys, fmt.Sprintf("%05d/%02d", i/keysInEach, i%keysInEach))
