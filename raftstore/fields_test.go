@@ -16,7 +16,7 @@ type otherRaft[Future, Number any, Key comparable, Follower any] struct {
 	lastLock                                                       sync.Mutex
 	lastLogIndex, lastLogTerm, lastSnapshotIndex, lastSnapshotTerm Number
 
-	leaderState struct{ replState map[Key]*Follower }
+	leaderState struct{ replState map[Key]Follower }
 }
 
 func TestRaftFieldsAreChecked(t *testing.T) {
@@ -32,13 +32,14 @@ func TestRaftFieldsAreChecked(t *testing.T) {
 		refused string
 	}{
 		"this Raft":     {new(raft.Raft), ""},
-		"equal fields":  {new(otherRaft[future, uint64, raft.ServerID, follower]), ""},
+		"equal fields":  {new(otherRaft[future, uint64, raft.ServerID, *follower]), ""},
 		"no fields":     {new(struct{}), "applyCh.ShutdownCh"},
-		"other futures": {new(otherRaft[int, uint64, raft.ServerID, follower]), "applyCh.ShutdownCh"},
-		"other numbers": {new(otherRaft[future, int64, raft.ServerID, follower]), "lastLogIndex"},
-		"other keys":    {new(otherRaft[future, uint64, int, follower]), "leaderState.replState "},
-		"no queue":      {new(otherRaft[future, uint64, raft.ServerID, struct{}]), "triggerDeferErrorCh"},
-		"no channel":    {new(otherRaft[future, uint64, raft.ServerID, noChannel]), "triggerDeferErrorCh"},
+		"other futures": {new(otherRaft[int, uint64, raft.ServerID, *follower]), "applyCh.ShutdownCh"},
+		"other numbers": {new(otherRaft[future, int64, raft.ServerID, *follower]), "lastLogIndex"},
+		"other keys":    {new(otherRaft[future, uint64, int, *follower]), "leaderState.replState "},
+		"no pointers":   {new(otherRaft[future, uint64, raft.ServerID, follower]), "leaderState.replState "},
+		"no queue":      {new(otherRaft[future, uint64, raft.ServerID, *struct{}]), "triggerDeferErrorCh"},
+		"no channel":    {new(otherRaft[future, uint64, raft.ServerID, *noChannel]), "triggerDeferErrorCh"},
 	} {
 		err := checkRaftFields(reflect.TypeOf(c.raft))
 		switch {

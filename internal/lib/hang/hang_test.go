@@ -42,3 +42,47 @@ func TestGuardWatchesACallWhoseCallerHasLeft(t *testing.T) {
 		}
 	})
 }
+
+type file struct{ isClosed bool }
+
+func (f *file) Close() error {
+	f.isClosed = true
+	return nil
+}
+
+func TestGuardClosesALateResult(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, disk, late := Guard{Limit: time.Second}, make(chan struct{}), new(file)
+
+		_, err := g.Call(t.Context(), func(context.Context, *Watch) (*file, error) {
+			<-disk
+			return late, nil
+		})
+		close(disk)
+		synctest.Wait()
+
+		if err != ErrStalled || !late.isClosed {
+			t.Errorf("got %v, and that the result is closed: %v; want %v and true", err, late.isClosed, ErrStalled)
+		}
+	})
+}
+
+func TestWatchCountsOnlyTheWaitForTheDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, disk := Guard{Limit: time.Second}, make(chan struct{})
+		defer close(disk)
+		began := time.Now()
+
+		_, err := g.Call(t.Context(), func(_ context.Context, w *Watch) (any, error) {
+			w.Aside(func() error {
+				<-time.After(time.Minute)
+				return nil
+			})
+			return <-disk, nil
+		})
+
+		if got, want := time.Since(began), time.Minute+g.Limit; err != ErrStalled || got != want {
+			t.Errorf("got %v after %v, want %v after %v", err, got, ErrStalled, want)
+		}
+	})
+}

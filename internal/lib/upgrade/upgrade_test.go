@@ -17,6 +17,7 @@ func TestOverSwitchesOnlyToItsProtocol(t *testing.T) {
 		isUpgraded bool
 	}{
 		"switched":         {switched + "ours\r\n\r\nfirst", true},
+		"in upper case":    {switched + "OURS\r\n\r\nfirst", true},
 		"another protocol": {switched + "theirs\r\n\r\n", false},
 		"refused":          {"HTTP/1.1 426 Upgrade Required\r\nUpgrade: ours\r\nContent-Length: 0\r\n\r\n", false},
 	} {
