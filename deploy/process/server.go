@@ -292,6 +292,9 @@ func (d *Driver) awaitResponse(ctx context.Context, s server, id identity) error
 			if s.kind == mariadbServer && startfault.DenialIn(cause) != "" {
 				return deniedError(err.Error())
 			}
+			if s.kind == mariadbServer && diskIsFull(cause) {
+				return fileError(s.log(), fmt.Errorf("%w: %v", syscall.ENOSPC, err))
+			}
 			return startfault.WithCure(err, cure)
 		}
 		if d.responded(ctx, s, id) {

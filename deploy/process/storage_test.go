@@ -294,6 +294,24 @@ func TestStorageReportsFullDiskAndRecovers(t *testing.T) {
 	fx.put(login(fx.applyStorage(disk, storageSpec(), secret("first")), "first"), "k", "v")
 }
 
+// Any other failure of a start would get the advice to repair the database.
+func TestStorageReportsAStartThatFindsTheDiskFull(t *testing.T) {
+	testkit.Slow(t)
+	fx := newFixture(t)
+	fx.applyStorage(disk, storageSpec(), secret("first"))
+	fx.killStorage(disk)
+
+	writtenByMariaDB := filepath.Join(fx.cfg.Dir, ".storage", "disk-1", "data", "mariadbd.pid")
+	if err := errors.Join(os.RemoveAll(writtenByMariaDB), os.Symlink("/dev/full", writtenByMariaDB)); err != nil {
+		t.Fatal(err)
+	}
+
+	err := fx.ApplyStorage(fx.ctx, disk, storageSpec(), secret("first"))
+	if !errors.Is(err, wire.ErrDiskFull) || !strings.Contains(err.Error(), "free some there") {
+		t.Errorf("got %v, want a full disk and its remedy", err)
+	}
+}
+
 func TestStorageReportsMissingDatabaseProgram(t *testing.T) {
 	fx := newFixture(t, func(c *process.Config) { c.MariaDB = "/nowhere/mariadbd" })
 	err := fx.ApplyStorage(fx.ctx, disk, storageSpec(), secret("first"))
