@@ -31,6 +31,7 @@ type fullDisk struct {
 	mu           sync.Mutex
 	commonUntil  time.Time // guarded by mu
 	refusedSince time.Time // zero unless the latest delete was refused; guarded by mu
+	lastRefused  time.Time // guarded by mu
 }
 
 // mayHaveCommonTrace is false for SQLite and TiDB, which keep room for deletes in other ways.
@@ -85,7 +86,7 @@ func (b *Backend) deleteOnFullDisk(ctx context.Context, tryDelete func() error) 
 	for {
 		err := tryDelete()
 		isFull := errors.Is(err, wire.ErrDiskFull) && b.mayHaveCommonTrace()
-		refusedFor := b.fullDisk.noteDelete(isFull)
+		refusedFor := b.fullDisk.noteDelete(time.Now(), isFull)
 		if !isFull {
 			return err
 		}
@@ -98,7 +99,7 @@ func (b *Backend) deleteOnFullDisk(ctx context.Context, tryDelete func() error) 
 }
 
 // noteDelete returns for how long all deletes have been refused.
-func (d *fullDisk) noteDelete(isRefused bool) time.Duration {
+func (d *fullDisk) noteDelete(now time.Time, isRefused bool) time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
@@ -106,10 +107,13 @@ func (d *fullDisk) noteDelete(isRefused bool) time.Duration {
 		d.refusedSince = time.Time{}
 		return 0
 	}
-	if d.refusedSince.IsZero() {
-		d.refusedSince = time.Now()
+
+	// After a long pause, the disk may have had room meanwhile.
+	if d.refusedSince.IsZero() || now.Sub(d.lastRefused) > commonTraceTTL {
+		d.refusedSince = now
 	}
-	return time.Since(d.refusedSince)
+	d.lastRefused = now
+	return now.Sub(d.refusedSince)
 }
 
 // hasCommonTrace must follow the look at the other traces, because it is written before those are deleted.
