@@ -30,7 +30,7 @@ func at(node wire.NodeName) func(wire.Group) bool {
 	return func(g wire.Group) bool { return len(g.Consumers) == 1 && g.Consumers[0].Node == node }
 }
 
-// The steps share a deployment. Each logs how long it took; docs/reference/benchmarks.md has those times.
+// The steps share a deployment. Each logs how long it took.
 func TestConsumerChangesAgents(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, 3)

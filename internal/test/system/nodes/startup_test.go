@@ -56,7 +56,8 @@ func TestAgentStartsAndStopsInOrder(t *testing.T) {
 	p.MustStop()
 	want := []string{"data directory", "API tokens", "TCP listener", "unix listener", "locks of folders", "process driver", "Sentinel connections",
 		"Raft store", "disk usage", "buckets", "objects", "last segments", "disk space", "object cache", "backup targets", "other disks", "bucket monitor",
-		"shared memory", "ingest", "consumers", "gossip", "room for members", "free disk", "connections for placement", "actors", "database addresses",
+		"shared memory", "ingest", "connections for local sources", "consumers", "gossip", "room for members", "free disk",
+		"connections for placement", "trials of cameras", "actors", "database addresses",
 		"clocks", "sizes", "REST API", "registration", "registration of the node's traits"}
 	if got := loggedComponents(p, "started"); !slices.Equal(got, want) {
 		t.Errorf("started in the order\n%v, want\n%v", got, want)
