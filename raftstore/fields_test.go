@@ -1,3 +1,5 @@
+//lint:file-ignore U1000 checkRaftFields reads the fields by reflection.
+
 package raftstore
 
 import (
