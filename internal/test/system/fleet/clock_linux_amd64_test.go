@@ -71,16 +71,30 @@ func TestCameraDeliversWhileTheClockOfItsNodeJumps(t *testing.T) {
 	awaitPicture(leader, "gate", "n2")
 }
 
-// The node then takes all certificates for not valid yet, and so loses its Raft port.
-func TestCameraLeavesANodeWhoseClockBreaksTLS(t *testing.T) {
+// The node then takes all certificates for not valid yet. It keeps its Raft port, which needs only the agents' secret.
+func TestCameraDeliversOnANodeWhoseClockBreaksTLS(t *testing.T) {
 	t.Parallel()
 	leader, _, clock := startCameraWithClock(t, agenttest.TLSEnv(certstest.New(t).Agent(t.TempDir()))...)
 
 	clock.Set(-twoDays)
-	began := time.Now()
-	awaitPicture(leader, "gate", "n1")
-	t.Logf("it delivers on the other node after %v", time.Since(began).Round(time.Second))
-	leader.AwaitOutput("status --all", 0, "source gate left node n2", "the clock of node n2")
+	leader.AwaitOutput("status --all", 0, "the clock of node n2")
+
+	// These frames outlast the time after which a camera leaves a faulty node.
+	missing := 30 * fps
+	for f, err := range openConsumer(leader, client.Consume{Group: "detector", Sources: []string{"gate"}}).All() {
+		agenttest.Must(t, err)
+		if time.Since(f.Time) < twoDays/2 {
+			t.Fatalf("got a frame of %v, want one with the time of n2", f.Time)
+		}
+		if missing--; missing == 0 {
+			break
+		}
+	}
+
+	if missing > 0 {
+		t.Errorf("got %d frames too few, want the camera to keep delivering", missing)
+	}
+	leader.AwaitOutput("source show gate", 0, "c-n2")
 }
 
 // The recorder's node and the bucket's database are two days behind the two other agents.
