@@ -28,11 +28,11 @@ func scripted(log *string, name string, rates ...float64) side {
 func TestRatiosAreTakenWithinARound(t *testing.T) {
 	var order string
 	b := &bench{rounds: 5, slot: time.Second}
-	b.compare(comparison{name: "read", peer: "peer", goal: 2.1, bytes: 1e6, before: func(int) { order += "|" },
+	b.compare(comparison{name: "read", peer: "peer", goal: 0.48, bytes: 1e6, before: func(int) { order += "|" },
 		ours: scripted(&order, "a", 200, 210, 100, 90, 110), theirs: scripted(&order, "b", 100, 100, 50, 50, 50)})
 	var out strings.Builder
 	err := b.print(&out, "machine")
-	const want = "read  2.00 × (1.80-2.20)  ≥ 2.1: within noise  110/s, 110 MB/s; peer: 50/s, 50 MB/s\nmachine\n"
+	const want = "read  0.50 × (0.45-0.56)  ≤ 0.48: within noise  110/s, 110 MB/s; peer: 50/s, 50 MB/s\nmachine\n"
 	if err != nil || order != "ab|ab|ba|ab|ba|ab" || !strings.HasSuffix(out.String(), want) {
 		t.Errorf("order %s, error %v:\n%s", order, err, &out)
 	}
@@ -42,8 +42,21 @@ func TestStalledSampleDoesNotChangeRatio(t *testing.T) {
 	var order string
 	b := &bench{rounds: 1, slot: 3 * shortTurn}
 	b.compare(comparison{turn: shortTurn, ours: scripted(&order, "a", 50, 1, 100), theirs: scripted(&order, "b", 40, 80, 80)})
-	if order != "ababbaab" || b.rows[0].Value != 1.25 {
+	if order != "ababbaab" || b.rows[0].Value != 0.8 {
 		t.Errorf("order %s, rows %v", order, b.rows)
+	}
+}
+
+func TestRatiosDivideOurCostByThePeers(t *testing.T) {
+	b := new(bench)
+	b.reportCosts("hop", []float64{1}, []float64{4}, 0)
+
+	fast := sample{delays: []time.Duration{time.Second}, cpu: time.Second, rate: 4}
+	slow := sample{delays: []time.Duration{4 * time.Second}, cpu: 4 * time.Second, rate: 1}
+	b.reportDelivery(cell{}, "peer", [3]float64{}, []sample{fast}, []sample{slow})
+
+	if len(b.rows) != 4 || slices.ContainsFunc(b.rows, func(r row) bool { return r.Value != 0.25 }) {
+		t.Errorf("got %v, want four rows of 0.25", b.rows)
 	}
 }
 
@@ -58,9 +71,10 @@ func TestCutOffKeeps95Percent(t *testing.T) {
 
 func TestVerdictsCompareResultWithGoal(t *testing.T) {
 	for g, want := range map[goal]string{
-		{}: "", {lower: 2}: "≥ 2: met", {lower: 3}: "≥ 3: within noise", {lower: 4}: "≥ 4: MISSED", {upper: 2}: "≤ 2: met", {upper: 1}: "≤ 1: MISSED",
+		{}: "", {lower: 3}: "≥ 3: met", {lower: 4}: "≥ 4: MISSED",
+		{upper: 3}: "≤ 3: met", {upper: 2}: "≤ 2: within noise", {upper: 1}: "≤ 1: MISSED",
 	} {
-		if got := g.verdict(2, 3); got != want {
+		if got := g.verdict(3, 2); got != want {
 			t.Errorf("%+v: got %q, want %q", g, got, want)
 		}
 	}

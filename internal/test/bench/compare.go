@@ -71,7 +71,7 @@ type comparison struct {
 	ours, theirs side
 
 	// The remaining fields are optional.
-	goal   float64         // goal for the ratio
+	goal   float64         // upper bound for the ratio
 	bytes  int             // size of an item, to report MB/s
 	rounds int             // overrides -rounds
 	slot   time.Duration   // overrides -slot
@@ -99,7 +99,8 @@ func (b *bench) compare(c comparison) {
 			first := (round + t) % 2
 			rate[first] = sides[first](turn)
 			rate[1-first] = sides[1-first](turn)
-			turns, ours, theirs = append(turns, rate[0]/rate[1]), append(ours, rate[0]), append(theirs, rate[1])
+			ours, theirs = append(ours, rate[0]), append(theirs, rate[1])
+			turns = append(turns, rate[1]/rate[0]) // an item's cost is the reciprocal of the rate
 		}
 		ratios = append(ratios, median(turns))
 	}
@@ -110,7 +111,7 @@ func (b *bench) compare(c comparison) {
 func (b *bench) reportRatios(name string, ratios []float64, target float64, detail string) {
 	ratio, cut := median(ratios), cutOff(len(ratios))
 	low, high := ratios[cut], ratios[len(ratios)-1-cut]
-	b.rows = append(b.rows, row{name, ratio, fmt.Sprintf("× (%.2f-%.2f)", low, high), goal{lower: target}.verdict(ratio, high), detail})
+	b.rows = append(b.rows, row{name, ratio, fmt.Sprintf("× (%.2f-%.2f)", low, high), goal{upper: target}.verdict(ratio, low), detail})
 }
 
 func (c comparison) describe(rate float64) string {

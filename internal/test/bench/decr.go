@@ -35,7 +35,7 @@ func measureDecrement(b *bench) {
 func (b *bench) compareDecrement(to *target) {
 	batch := b.storeCounts(to, 0)
 	b.compare(comparison{
-		name: "decrement 1,000 keys, " + to.transport, peer: "redis-benchmark DECR -P 1000", goal: 0.6, before: to.redial,
+		name: "decrement 1,000 keys, " + to.transport, peer: "redis-benchmark DECR -P 1000", goal: 1.66, before: to.redial,
 		ours:   b.serial(decrKeys, func() error { return decremented(to.framedb.Decrement(b.ctx, client.NewRequestID(), batch)) }),
 		theirs: b.redisBenchmark(to, decrKeys, "-r", strconv.Itoa(decrKeys), "DECR", "bench:__rand_int__"),
 	})

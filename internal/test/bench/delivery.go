@@ -34,15 +34,15 @@ func (c cell) interval() time.Duration {
 // window is the number of frames in flight while the rate is measured.
 func (c cell) window() int { return min(32, max(4, (4<<20)/c.size)) }
 
-// deliveryGoals holds the least ratios to Redis Streams for P50, processor time and rate.
+// deliveryGoals holds the highest ratios to Redis Streams for the three figures of reportDelivery.
 var deliveryGoals = map[string][3]float64{
-	"python/1KiB/2/direct":      {0.45, 0.55, 0.45},
-	"python/300KiB/2/direct":    {0.75, 0.7, 0.7},
-	"python/300KiB/2/ingestion": {0.6, 0.6, 0.6},
+	"python/1KiB/2/direct":      {2.22, 1.81, 2.22},
+	"python/300KiB/2/direct":    {1.33, 1.42, 1.42},
+	"python/300KiB/2/ingestion": {1.66, 1.66, 1.66},
 	"python/300KiB/8/direct":    {1, 1, 1},
-	"python/6MiB/2/direct":      {2.5, 2.5, 3.3},
-	"python/6MiB/2/ingestion":   {2.2, 2, 2.4},
-	"python/6MiB/2/local":       {4, 4, 7},
+	"python/6MiB/2/direct":      {0.4, 0.4, 0.3},
+	"python/6MiB/2/ingestion":   {0.45, 0.5, 0.41},
+	"python/6MiB/2/local":       {0.25, 0.25, 0.14},
 }
 
 // selectCells returns the cells that match one of the patterns. "goals" matches those with a goal.
@@ -151,12 +151,12 @@ func (b *bench) reportDelivery(c cell, peer string, goals [3]float64, ours, thei
 			return fmt.Sprintf("%.2f ms (P99 %.1f)", cost*1e3, p99Millis(delays))
 		}},
 		{"processor time", func(s sample) float64 { return s.cpu.Seconds() }, func(cost float64, _ []sample) string { return fmt.Sprintf("%.2f ms", cost*1e3) }},
-		{"rate", func(s sample) float64 { return 1 / s.rate }, func(cost float64, _ []sample) string { return fmt.Sprintf("%.0f/s", 1/cost) }},
+		{"time at full rate", func(s sample) float64 { return 1 / s.rate }, func(cost float64, _ []sample) string { return fmt.Sprintf("%.0f/s", 1/cost) }},
 	} {
 		var ratios, ourValues, theirValues []float64
 		for round := range ours {
 			ourValues, theirValues = append(ourValues, figure.cost(ours[round])), append(theirValues, figure.cost(theirs[round]))
-			ratios = append(ratios, theirValues[round]/ourValues[round])
+			ratios = append(ratios, ourValues[round]/theirValues[round])
 		}
 		b.reportRatios(fmt.Sprintf("%s, %s, against %s", c, figure.name, peer), ratios, goals[i],
 			figure.describe(median(ourValues), ours)+"; peer: "+figure.describe(median(theirValues), theirs))

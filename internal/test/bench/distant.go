@@ -181,14 +181,14 @@ func (d *distantBench) compareWays(name string, kind distantKind) {
 	var ratios, jobRates, personalRates, daftRates []float64
 	for range min(d.rounds, 3) {
 		daft, job = d.runWay("daft", order), d.runWay("job", order)
-		ratios, jobRates, daftRates = append(ratios, job.rate/daft.rate), append(jobRates, job.rate), append(daftRates, daft.rate)
+		ratios, jobRates, daftRates = append(ratios, daft.rate/job.rate), append(jobRates, job.rate), append(daftRates, daft.rate)
 
 		personal = d.runWay("personal", order)
 		personalRates = append(personalRates, personal.rate)
 	}
 
 	count := float64(kind.count)
-	d.report(name+", against Daft", median(ratios), "times", goal{lower: 1},
+	d.report(name+", time against Daft", median(ratios), "times", goal{upper: 1},
 		fmt.Sprintf("%d objects: %.1f/s; Daft: %.1f/s; a plain loop: %.1f/s", kind.count, median(jobRates), median(daftRates), loop.rate))
 	d.report(name+", downloads for an object", float64(job.bytes)/count/float64(kind.size), "times", goal{upper: 1.05},
 		fmt.Sprintf("up to %d at once; Daft: %.2f, up to %d", job.atOnce, float64(daft.bytes)/count/float64(kind.size), daft.atOnce))
@@ -196,7 +196,7 @@ func (d *distantBench) compareWays(name string, kind distantKind) {
 		fmt.Sprintf("and %d listings in all; Daft: %.2f, and %d", job.listings, float64(daft.requests)/count, daft.listings))
 	d.report(name+", processor time", (job.program + job.agent).Seconds(), "s", goal{},
 		fmt.Sprintf("the agent: %.2f s, without its database; Daft: %.2f s", job.agent.Seconds(), daft.program.Seconds()))
-	d.report(name+", by its URL on the personal agent, against the link", median(personalRates)/median(jobRates), "times", goal{lower: 0.9},
+	d.report(name+", by its URL on the personal agent, time against the link", median(jobRates)/median(personalRates), "times", goal{upper: 1.11},
 		fmt.Sprintf("%.1f/s, with the creation of its bucket; %.2f downloads and %.2f requests for an object, and %d listings; CPU time: %.2f s",
 			median(personalRates), float64(personal.bytes)/count/float64(kind.size), float64(personal.requests)/count, personal.listings,
 			(personal.program+personal.agent).Seconds()))

@@ -19,7 +19,7 @@ func measureHops(b *bench) {
 	data.Name, data.Result = "data", 1<<20
 	object.Name, object.Result, object.Instance = "object", 1<<20, fmt.Sprint(benchCluster, "-redis-node-0")
 	costs := v.hopCosts(data, object)
-	b.reportCosts("hop with 1 MiB of data, against an object for each frame", costs[0], costs[1], 2)
+	b.reportCosts("hop with 1 MiB of data, against an object for each frame", costs[0], costs[1], 0.5)
 }
 
 func (v videoBench) compareWithRelease(c chain) {

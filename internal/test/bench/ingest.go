@@ -15,7 +15,7 @@ import (
 // ingestPath is a way to store frames with their reference counts on the master.
 type ingestPath struct {
 	name  string
-	goal  float64 // goal for batches, as a fraction of redis-benchmark's rate
+	goal  float64 // goal for batches, as a multiple of redis-benchmark's time
 	store func(wire.SourceID, ...ingest.Frame) error
 }
 
@@ -23,10 +23,10 @@ func measureIngest(b *bench) {
 	n := b.startNode()
 	sources := b.mapCameras(n, nil)
 	for _, path := range []ingestPath{
-		{"through the agent", 0.7, func(source wire.SourceID, batch ...ingest.Frame) error {
+		{"through the agent", 1.42, func(source wire.SourceID, batch ...ingest.Frame) error {
 			return allStored(n.api.Ingest(b.ctx, source, batch, client.IngestOptions{Level: ingest.Level{Promise: ingest.Master}}))
 		}},
-		{"with StoreOnce", 0.9, func(source wire.SourceID, batch ...ingest.Frame) error {
+		{"with StoreOnce", 1.11, func(source wire.SourceID, batch ...ingest.Frame) error {
 			return allStored(n.db.StoreOnce(b.ctx, source, batch, frames.PutOptions{}))
 		}},
 	} {

@@ -3,9 +3,9 @@
 // A comparison runs FrameDB and a peer, such as go-redis, against the same server, with
 // the same keys and transport. After a warm-up, each side gets one time slot in every
 // round. Their order alternates, so a machine that changes speed favours neither. The
-// ratio is FrameDB's rate divided by the peer's in the same round. The table shows the
-// median of the rounds and its 95 % confidence interval. A goal is "met" if the median
-// reaches it, and "within noise" if only the upper end of the interval does.
+// ratio is FrameDB's cost divided by the peer's in the same round, so lower is better.
+// The table shows the median of the rounds and its 95 % confidence interval. A goal is
+// "met" if the median reaches it, and "within noise" if only the interval's lower end does.
 //
 // Each group starts its own agents and servers in temporary directories. The exit code
 // is 1 if a measurement could not run; missed goals do not change it.

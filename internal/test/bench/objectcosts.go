@@ -192,7 +192,7 @@ func (c costCase) goal(call, way string) goal {
 	}[c.subject(call, way)]}
 }
 
-// costComparison reports the cost of FrameDB's ways as a multiple of a peer's, so lower is better.
+// costComparison reports the cost of FrameDB's ways as a multiple of a peer's.
 type costComparison struct {
 	ours []*objectWay
 	peer *objectWay

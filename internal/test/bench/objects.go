@@ -27,9 +27,9 @@ func measureObjects(b *bench) {
 	must(o.objects.Exists(b.ctx, "o")) // creates the tables
 	o.peer = newPlainSQL(db)
 	o.compareSmallPuts()
-	o.compareSize(1<<10, b.rounds, 0, 0.8)
-	o.compareSize(1<<20, b.rounds, 0.9, 0.9)
-	o.compareSize(256<<20, min(b.rounds, 7), 0.9, 0.9)
+	o.compareSize(1<<10, b.rounds, 0, 1.25)
+	o.compareSize(1<<20, b.rounds, 1.11, 1.11)
+	o.compareSize(256<<20, min(b.rounds, 7), 1.11, 1.11)
 	o.compareParallel()
 	if name := "client's peak memory for 2 GiB"; !b.skips(name) {
 		for _, verb := range []string{"put", "get"} {
@@ -71,12 +71,12 @@ func (o objectsBench) compareSmallPuts() {
 		return errOf(o.objects.Put(o.ctx, objects.Key(key), bytes.NewReader(data), objects.PutOptions{Size: &size}))
 	}
 	compare := func(name string, target float64, workers int, ours, theirs func(int) error) {
-		o.compare(comparison{name: name + ", per processor time", peer: "go-sql-driver/mysql", goal: target, slot: 4 * o.slot,
+		o.compare(comparison{name: name + ", processor time", peer: "go-sql-driver/mysql", goal: target, slot: 4 * o.slot,
 			ours: o.perCPU(workers, ours), theirs: o.perCPU(1, theirs)})
 	}
 	putNew := func(int) error { return put(newKey()) }
 	insertNew := func(int) error { return errOf(insert.ExecContext(o.ctx, newKey(), data)) }
-	compare("put a new object of 4 KiB", 0.5, 1, putNew, insertNew)
+	compare("put a new object of 4 KiB", 2, 1, putNew, insertNew)
 	compare("put 64 new objects of 4 KiB at a time", 1, 64, putNew, insertNew)
 	changed := func() []byte { // the server skips a write that changes nothing
 		binary.BigEndian.PutUint64(data, uint64(keys.Add(1)))
@@ -112,7 +112,7 @@ func (o objectsBench) compareParallel() {
 		}
 		var loads []float64
 		o.compare(comparison{
-			name: name, peer: "one at a time", goal: 2, bytes: size, slot: 4 * o.slot, before: o.freeReplaced, theirs: o.parallel(1, 1, op),
+			name: name, peer: "one at a time", goal: 0.5, bytes: size, slot: 4 * o.slot, before: o.freeReplaced, theirs: o.parallel(1, 1, op),
 			ours: func(d time.Duration) float64 {
 				busyBefore, totalBefore := machineCPU()
 				rate := o.parallel(workers, 1, op)(d)

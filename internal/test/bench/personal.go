@@ -160,8 +160,8 @@ func measureSlowSyncs(b *bench, name string) {
 		goal  float64
 	}{
 		{"new objects", jobBench.creating, 0},
-		{"replaces", jobBench.replacing, 0.8},
-		{"deletes", jobBench.deleting, 0.8},
+		{"replaces", jobBench.replacing, 1.25},
+		{"deletes", jobBench.deleting, 1.25},
 	} {
 		b.compare(comparison{
 			name: name + ", " + row.calls, peer: "MariaDB", ours: row.side(sqlite), theirs: row.side(mariadb),

@@ -24,7 +24,7 @@ func measureReplicas(b *bench) {
 	for _, c := range []struct {
 		size int
 		goal float64
-	}{{4 << 10, 0.67}, {1 << 20, 0.83}} {
+	}{{4 << 10, 1.49}, {1 << 20, 1.2}} {
 		data, name := newData(c.size), "put of "+sizeName(c.size)+" by ID"
 		put := func(replicas int) side {
 			return b.serial(1, func() error {

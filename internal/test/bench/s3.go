@@ -34,8 +34,8 @@ func (b *bench) s3Sizes() s3Sizes {
 	return s3Sizes{large: 256 << 20, multipart: 64 << 20, upload: 2 << 30, segments: 16, listed: 1000}
 }
 
-// s3Comparison runs the same calls on FrameDB and its peers. Unlike the other ratios, these are
-// FrameDB's cost divided by MinIO's, so lower is better. The goals are for a bucket.
+// s3Comparison runs the same calls on FrameDB and its peers.
+// The ratios are against MinIO, and the goals are for a bucket.
 type s3Comparison struct {
 	*bench
 	s3Sizes

@@ -50,7 +50,7 @@ func measureStages(b *bench) {
 		chain
 		againstPut, againstQueue float64
 	}{
-		{chain{Size: 1 << 10}, 1.3, 0}, {chain{Size: 300 << 10}, 1.3, 0}, {chain{Size: 6 << 20}, 1, 0}, {chain{Size: 6 << 20, local: true}, 3, 10},
+		{chain{Size: 1 << 10}, 0.76, 0}, {chain{Size: 300 << 10}, 0.76, 0}, {chain{Size: 6 << 20}, 1, 0}, {chain{Size: 6 << 20, local: true}, 0.33, 0.1},
 	} {
 		c.Name, c.Sources = fmt.Sprint("size", i), 1
 		name := "hop of " + sizeName(c.Size)
@@ -75,12 +75,12 @@ func (c chain) by(way string) chain {
 	return c
 }
 
-func (b *bench) reportCosts(name string, ours, theirs []float64, lower float64) {
+func (b *bench) reportCosts(name string, ours, theirs []float64, upper float64) {
 	ratios := make([]float64, len(ours))
 	for i := range ours {
-		ratios[i] = theirs[i] / max(ours[i], 1e-6)
+		ratios[i] = ours[i] / max(theirs[i], 1e-6)
 	}
-	b.reportRatios(name, ratios, lower, fmt.Sprintf("%.2f ms; peer: %.2f ms", 1e3*median(ours), 1e3*median(theirs)))
+	b.reportRatios(name, ratios, upper, fmt.Sprintf("%.2f ms; peer: %.2f ms", 1e3*median(ours), 1e3*median(theirs)))
 }
 
 // hopCosts returns the seconds of processor time for one hop, by chain and round.
@@ -201,5 +201,5 @@ func (v videoBench) compareCameraChains() {
 			}
 		})
 	}
-	v.reportCosts("1080p camera through three stages, against cv2 and queues", costs[0], costs[1], 2)
+	v.reportCosts("1080p camera through three stages, against cv2 and queues", costs[0], costs[1], 0.5)
 }

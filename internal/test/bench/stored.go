@@ -143,7 +143,7 @@ func (s storedBench) ingest(frames int, args string) (used ingested) {
 }
 
 func (s storedBench) compareDecoding() {
-	const name, frames = "rate of decoding a stored video, 720p", 500
+	const name, frames = "time of decoding a stored video, 720p", 500
 	if s.skips(name) {
 		return
 	}
@@ -155,11 +155,11 @@ func (s storedBench) compareDecoding() {
 			return frames / time.Since(start).Seconds()
 		}
 	}
-	s.compare(comparison{name: name, peer: "the local file", goal: 0.9, rounds: min(s.rounds, 7), ours: whole("--objects archive/clip.mp4"), theirs: whole(path)})
+	s.compare(comparison{name: name, peer: "the local file", goal: 1.11, rounds: min(s.rounds, 7), ours: whole("--objects archive/clip.mp4"), theirs: whole(path)})
 }
 
 func (s storedBench) compareOpen(key string, size int64) {
-	const name = "rate of Objects.open, in order"
+	const name = "time of Objects.open, in order"
 	if s.skips(name) {
 		return
 	}
@@ -175,7 +175,7 @@ func (s storedBench) compareOpen(key string, size int64) {
 				return rate
 			}
 		}
-		s.compare(comparison{name: name, peer: "stream", goal: 0.8, bytes: int(size), rounds: min(s.rounds, 9), ours: read("open"), theirs: read("stream")})
+		s.compare(comparison{name: name, peer: "stream", goal: 1.25, bytes: int(size), rounds: min(s.rounds, 9), ours: read("open"), theirs: read("stream")})
 	})
 }
 

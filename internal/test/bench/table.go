@@ -22,8 +22,8 @@ type row struct {
 // goal is a lower or an upper bound. The zero value means no goal.
 type goal struct{ lower, upper float64 }
 
-// verdict returns the goal and the verdict on a value whose confidence interval ends at high.
-func (g goal) verdict(value, high float64) string {
+// verdict returns the goal and the verdict on a value whose confidence interval begins at low.
+func (g goal) verdict(value, low float64) string {
 	bound, met := fmt.Sprint("≥ ", g.lower), value >= g.lower
 	if g.upper > 0 {
 		bound, met = fmt.Sprint("≤ ", g.upper), value <= g.upper
@@ -33,7 +33,7 @@ func (g goal) verdict(value, high float64) string {
 		return ""
 	case met:
 		return bound + ": met"
-	case g.lower > 0 && high >= g.lower:
+	case g.upper > 0 && low <= g.upper:
 		return bound + ": within noise"
 	}
 	return bound + ": MISSED"

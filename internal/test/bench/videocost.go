@@ -42,8 +42,8 @@ func (v videoBench) costs() {
 		v.compareDefaults(url)
 		v.step(func() { v.jpegCamera(url) })
 		for _, row := range []costRow{
-			{name: "camera as JPEG", goal: 0.4, size: fullHD, isJPEG: true},
-			{name: "camera as 640x360 at 5 fps", goal: 0.9, size: detector, every: 5},
+			{name: "camera as JPEG", goal: 2.5, size: fullHD, isJPEG: true},
+			{name: "camera as 640x360 at 5 fps", goal: 1.11, size: detector, every: 5},
 		} {
 			v.reportCost(row, func(isPeer bool) time.Duration { return v.cameraCost(row, url, isPeer) })
 		}
@@ -58,10 +58,10 @@ func (v videoBench) costs() {
 	}
 	plain, reordered := clip("plain.mp4", scene(1920, 1080, "4M")), clip("reordered.mp4", scene(1920, 1080, "4M"), "-bf", "3")
 	for _, row := range []costRow{
-		{name: "file, raw and local, otherwise defaults", goal: 0.5, size: fullHD, clip: plain, arrays: 400},
-		{name: "file with B-frames as 640x360 at 5 fps", goal: 1.25, size: detector, every: 5, clip: reordered, arrays: 120, flags: "--fps 5"},
-		{name: "file's keyframes as 640x360", goal: 8, size: detector, every: sceneFrames, clip: plain, arrays: 60, flags: "--keyframes"},
-		{name: "file of 640x360, raw and local", goal: 0.35, size: detector, clip: clip("small.mp4", scene(640, 360, "500k")), arrays: 2000},
+		{name: "file, raw and local, otherwise defaults", goal: 2, size: fullHD, clip: plain, arrays: 400},
+		{name: "file with B-frames as 640x360 at 5 fps", goal: 0.8, size: detector, every: 5, clip: reordered, arrays: 120, flags: "--fps 5"},
+		{name: "file's keyframes as 640x360", goal: 0.125, size: detector, every: sceneFrames, clip: plain, arrays: 60, flags: "--keyframes"},
+		{name: "file of 640x360, raw and local", goal: 2.85, size: detector, clip: clip("small.mp4", scene(640, 360, "500k")), arrays: 2000},
 	} {
 		v.step(func() {
 			if v.skips(row.name) {
@@ -82,7 +82,7 @@ func (v videoBench) reportCost(row costRow, cost func(isPeer bool) time.Duration
 	var ours, theirs time.Duration
 	v.step(func() { ours = cost(false) })
 	v.step(func() { theirs = cost(true) })
-	v.report("video: arrays per processor time, "+row.name, theirs.Seconds()/ours.Seconds(), "×", goal{lower: row.goal},
+	v.report("video: processor time for an array, "+row.name, ours.Seconds()/theirs.Seconds(), "×", goal{upper: row.goal},
 		fmt.Sprintf("%.1f ms for each; cv2.VideoCapture: %.1f ms", 1e3*ours.Seconds(), 1e3*theirs.Seconds()))
 }
 

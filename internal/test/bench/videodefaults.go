@@ -32,11 +32,11 @@ func (c arrayCost) String() string { return fmt.Sprintf("%.1f ms at %.1f/s", c.m
 // compareDefaults compares FrameDB and a pipeline in Frigate's style with cv2.
 func (v videoBench) compareDefaults(url string) {
 	for _, row := range []defaultsRow{
-		{"defaults, 1 program", 0.62, "apart", 1, 25},
-		{"defaults, 2 programs", 1.1, "apart", 2, 50},
-		{"defaults, 4 programs", 1.85, "apart", 4, 100},
-		{"defaults, 3 stages", 1.25, "stages", 3, 25},
-		{"defaults, a detector that takes 5 of 25 frames", 0.72, "slow", 1, 5},
+		{"defaults, 1 program", 1.61, "apart", 1, 25},
+		{"defaults, 2 programs", 0.9, "apart", 2, 50},
+		{"defaults, 4 programs", 0.54, "apart", 4, 100},
+		{"defaults, 3 stages", 0.8, "stages", 3, 25},
+		{"defaults, a detector that takes 5 of 25 frames", 1.38, "slow", 1, 5},
 	} {
 		if v.skips(row.name) {
 			continue
@@ -49,13 +49,13 @@ func (v videoBench) compareDefaults(url string) {
 		peer := (before.ms + after.ms) / 2
 
 		name := "video: " + row.name
-		v.report(name, peer/ours.ms, "×", goal{lower: row.goal},
+		v.report(name, ours.ms/peer, "×", goal{upper: row.goal},
 			fmt.Sprintf("%v (programs, ffmpeg, agent, Redis: %.1f), %s, %d skipped; cv2: %v, then %v", ours, ours.parts, status.PixelPath, status.Skipped, before, after))
 
 		ring := v.programsCost(row, "ring", url)
-		v.report(name+": Frigate's style", peer/ring.ms, "×", goal{}, ring)
+		v.report(name+": Frigate's style", ring.ms/peer, "×", goal{}, ring)
 		ring = v.programsCost(row, "ring-one-thread", url)
-		v.report(name+": the same with one OpenCV thread", peer/ring.ms, "×", goal{}, ring)
+		v.report(name+": the same with one OpenCV thread", ring.ms/peer, "×", goal{}, ring)
 	}
 }
 
