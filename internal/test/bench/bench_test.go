@@ -3,6 +3,8 @@ package main
 import (
 	"errors"
 	"io"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -77,6 +79,24 @@ func TestVerdictsCompareResultWithGoal(t *testing.T) {
 		if got := g.verdict(3, 2); got != want {
 			t.Errorf("%+v: got %q, want %q", g, got, want)
 		}
+	}
+}
+
+func TestRowsArePrintedAtOnce(t *testing.T) {
+	path, stderr := filepath.Join(t.TempDir(), "stderr"), os.Stderr
+	os.Stderr = must(os.Create(path))
+	defer func() {
+		os.Stderr.Close()
+		os.Stderr = stderr
+	}()
+
+	b := new(bench)
+	b.report("memory", 120, "MiB", goal{}, "idle")
+	b.reportRatios("read", []float64{0.5}, 0, "peer: 50/s")
+
+	const want = "bench: memory = 120 MiB  idle\nbench: read = 0.50 × (0.50-0.50)  peer: 50/s\n"
+	if got := string(must(os.ReadFile(path))); got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 

@@ -111,7 +111,7 @@ func (b *bench) compare(c comparison) {
 func (b *bench) reportRatios(name string, ratios []float64, target float64, detail string) {
 	ratio, cut := median(ratios), cutOff(len(ratios))
 	low, high := ratios[cut], ratios[len(ratios)-1-cut]
-	b.rows = append(b.rows, row{name, ratio, fmt.Sprintf("× (%.2f-%.2f)", low, high), goal{upper: target}.verdict(ratio, low), detail})
+	b.add(row{name, ratio, fmt.Sprintf("× (%.2f-%.2f)", low, high), goal{upper: target}.verdict(ratio, low), detail})
 }
 
 func (c comparison) describe(rate float64) string {

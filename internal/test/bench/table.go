@@ -19,6 +19,15 @@ type row struct {
 	Detail string  `json:"detail,omitempty"`
 }
 
+// measured returns the value with its unit.
+func (r row) measured() string {
+	decimals := 2
+	if r.Value >= 100 {
+		decimals = 0
+	}
+	return fmt.Sprintf("%.*f %s", decimals, r.Value, r.Unit)
+}
+
 // goal is a lower or an upper bound. The zero value means no goal.
 type goal struct{ lower, upper float64 }
 
@@ -41,7 +50,13 @@ func (g goal) verdict(value, low float64) string {
 
 // report adds a figure that has no confidence interval.
 func (b *bench) report(name string, value float64, unit string, g goal, detail ...any) {
-	b.rows = append(b.rows, row{name, value, unit, g.verdict(value, value), fmt.Sprint(detail...)})
+	b.add(row{name, value, unit, g.verdict(value, value), fmt.Sprint(detail...)})
+}
+
+// add also prints the row at once, so a run that is killed leaves what it has measured.
+func (b *bench) add(r row) {
+	b.rows = append(b.rows, r)
+	fmt.Fprintf(os.Stderr, "bench: %s = %s  %s\n", r.Name, r.measured(), r.Detail)
 }
 
 func (b *bench) print(out io.Writer, machine string) error {
@@ -51,11 +66,7 @@ func (b *bench) print(out io.Writer, machine string) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "WHAT\tMEASURED\tGOAL\tDETAIL")
 	for _, r := range b.rows {
-		decimals := 2
-		if r.Value >= 100 {
-			decimals = 0
-		}
-		fmt.Fprintf(w, "%s\t%.*f %s\t%s\t%s\n", r.Name, decimals, r.Value, r.Unit, r.Goal, r.Detail)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", r.Name, r.measured(), r.Goal, r.Detail)
 	}
 	fmt.Fprintln(w, machine)
 	return w.Flush()
