@@ -121,6 +121,14 @@ func TestBadFlagsAreRejected(t *testing.T) {
 	}
 }
 
+func TestMatchTakesAlternatives(t *testing.T) {
+	for match, want := range map[string]bool{"": false, "get": false, "put": true, "put|4 KiB": false, "put|1 MiB": true} {
+		if got := (&bench{match: match}).skips("get 4 KiB"); got != want {
+			t.Errorf("-match %q: got skips = %t, want %t", match, got, want)
+		}
+	}
+}
+
 func TestSelectCells(t *testing.T) {
 	for patterns, want := range map[string]int{"goals": len(deliveryGoals), "go/1KiB/*/direct": 3, "go/1KiB/*/direct,*/1KiB/2/direct": 4} {
 		if got, err := selectCells(strings.Split(patterns, ",")); err != nil || len(got) != want {

@@ -7,7 +7,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
@@ -20,7 +19,7 @@ const catchUpTimeout = time.Hour
 func measureCopies(b *bench) {
 	if _, err := exec.LookPath("minio"); err != nil {
 		fmt.Fprintln(os.Stderr, "bench: skipping the comparison of three copies: minio is not in PATH; conda-forge has the package minio-server")
-	} else if !strings.Contains(b.match, "catch-up") {
+	} else if !b.skipsAll(copiesCases(), "three copies, Go") || !b.skips(copiesDiskRow) {
 		check(b.try(compareCopies))
 	}
 
@@ -35,6 +34,10 @@ func measureCopies(b *bench) {
 	}
 }
 
+const copiesDiskRow = "three copies: disk for a stored byte"
+
+func copiesCases() []costCase { return putsAndGets(1, 100<<10, segmentSize) }
+
 func compareCopies(b *bench) {
 	f := b.startFleetAgents()
 	standby := f.createCopies()
@@ -43,7 +46,7 @@ func compareCopies(b *bench) {
 	peer := minio.s3Way()
 
 	comparison := costComparison{ours: []*objectWay{b.withTouchedMemory(ours)}, peer: b.withTouchedMemory(peer)}
-	b.compareCosts(comparison, putsAndGets(1, 100<<10, segmentSize)...)
+	b.compareCosts(comparison, copiesCases()...)
 
 	// The sweep has yet to free the deleted objects, so this bucket is a new one.
 	const stored = "stored"
@@ -60,7 +63,7 @@ func compareCopies(b *bench) {
 		theirsOnDisk += usageOf(filepath.Join(minio.dir, fmt.Sprint(i), stored))
 	}
 	accepted := float64(load.Size * load.Objects)
-	b.report("three copies: disk for a stored byte", oursOnDisk/accepted, "bytes", goal{}, fmt.Sprintf("MinIO: %.2f", theirsOnDisk/accepted))
+	b.report(copiesDiskRow, oursOnDisk/accepted, "bytes", goal{}, fmt.Sprintf("MinIO: %.2f", theirsOnDisk/accepted))
 }
 
 // createCopies creates a bucket with three copies. It returns the agent of a standby, beside which two of three programs run.

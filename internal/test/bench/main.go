@@ -98,7 +98,7 @@ func (b *bench) parseFlags(args []string) error {
 	}
 	f := flag.NewFlagSet("bench", flag.ExitOnError)
 	run := f.String("run", strings.Join(names, ","), "groups to run")
-	f.StringVar(&b.match, "match", "", `skip comparisons whose name lacks this text, such as "6 MiB, TCP"`)
+	f.StringVar(&b.match, "match", "", `skip comparisons whose name has none of these texts, such as "6 MiB, TCP|1 KiB, unix"`)
 	cells := f.String("cells", "*/*/*/direct,*/*/2/*", `cases of delivery: "goals", or patterns for LANGUAGE/SIZE/GROUPS/WAY such as go/300KiB/*/ingestion`)
 	f.StringVar(&b.python, "python", "", "a Python with the packages that check.py names; by default check.py installs one")
 	f.StringVar(&b.pythonDir, "python-dir", "client/python", "the Python client")
@@ -217,4 +217,6 @@ func (b *bench) try(measure func(*bench)) (err error) {
 func (b *bench) cleanup(f func() error) { b.cleanups = append(b.cleanups, f) }
 
 // skips reports whether -match excludes a comparison.
-func (b *bench) skips(name string) bool { return !strings.Contains(name, b.match) }
+func (b *bench) skips(name string) bool {
+	return !slices.ContainsFunc(strings.Split(b.match, "|"), func(text string) bool { return strings.Contains(name, text) })
+}
