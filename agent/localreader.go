@@ -32,6 +32,8 @@ type localReader struct {
 	agent      *agent
 	peerClient *http.Client
 	outages    *outages
+	// hasFailed says for each wire.NodeName whether the latest fetch from that node has failed.
+	hasFailed *sync.Map
 }
 
 // openLocalReader prepares the reads of local sources from other nodes.
@@ -54,7 +56,7 @@ func newLocalReader(a *agent) localReader {
 			return network.Dial(ctx, addr)
 		}}},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // agents never redirect
-	}, &outages{byNode: map[wire.NodeName]readOutage{}}}
+	}, &outages{byNode: map[wire.NodeName]readOutage{}}, &sync.Map{}}
 }
 
 // read returns the data of a key that a node keeps under a descriptor's ID. It is valid until
@@ -73,18 +75,21 @@ func (r localReader) read(ctx context.Context, holder wire.NodeName, id, key str
 		return data, release, nil
 	}
 
-	// A holder whose gossip port is blocked counts as gone until the probes of its Raft port have answered.
-	// So consumers on other nodes miss up to 10 s of its frames.
+	// A holder whose gossip port is blocked seems dead until the probes of its Raft port have answered.
+	// So it counts as gone only once a fetch has failed too, and a dead holder delays only that fetch.
 	node, registered := r.agent.store.View().Node(holder)
 	hasLeft := slices.ContainsFunc(r.agent.gossip.Members(), func(m cluster.Member) bool { return m.Name == holder && !m.Alive })
-	if !registered || (hasLeft && !r.agent.missed.isAlive(holder)) {
+	seemsDead := hasLeft && !r.agent.missed.isAlive(holder)
+	if hasFailed, _ := r.hasFailed.Load(holder); !registered || (seemsDead && hasFailed == true) {
 		return nil, nil, gone()
 	}
+
 	data, err = r.fetch(ctx, node, id, key)
+	r.hasFailed.Store(holder, err != nil && wire.CodeOf(err) != wire.CodeNotFound)
 	switch known := slices.ContainsFunc(r.agent.gossip.Members(), func(m cluster.Member) bool { return m.Name == holder }); {
 	case err == nil:
 		return data, func() {}, nil
-	case wire.CodeOf(err) == wire.CodeNotFound, !known && ctx.Err() == nil:
+	case wire.CodeOf(err) == wire.CodeNotFound, (!known || seemsDead) && ctx.Err() == nil:
 		return nil, nil, gone()
 	}
 	return nil, nil, wire.Errorf(wire.CodeUnavailable, "%.300s belongs to a local source, and the agent of node %q does not give it: %v", key, holder, err)
