@@ -142,10 +142,7 @@ func (s *SpaceMonitor) measure(ctx context.Context, p *wire.PersistentInstance) 
 	}
 	s.hadRoom.Store(p.ID, room >= ampleRoom)
 	if room < minRoom {
-		found = append(found, wire.Finding{Grade: wire.GradeWrong, Check: findings.Disk, Node: s.Node, Storage: p.ID,
-			What: fmt.Sprintf("%s refuses puts: the disk of node %s is full, apart from storage_min_free",
-				naming.Instance(p), limit.node),
-			Remedy: s.fullDiskRemedy(p, s.dirOf(p)), Command: shell.Join("df", "-h", s.dirOf(p))})
+		found = append(found, s.fullDiskFinding(p, limit.node, s.dirOf(p)))
 	} else if len(disks) == copies.Count && disks[0].room() < minRoom {
 		found = append(found, fullMemberFinding(p, disks[0].node))
 	}
@@ -161,6 +158,20 @@ func (s *SpaceMonitor) measure(ctx context.Context, p *wire.PersistentInstance) 
 			Remedy: "Delete objects, or raise --size.", Command: fmt.Sprintf("framedb storage update %s --size %dGi", p.ID, used>>29+1)})
 	}
 	return found, err
+}
+
+// fullDiskFinding reports that an instance refuses puts. The full disk may be that of another member,
+// whose paths this node does not know. ownDir is on this node's disk.
+func (s *SpaceMonitor) fullDiskFinding(p *wire.PersistentInstance, full wire.NodeName, ownDir string) wire.Finding {
+	f := wire.Finding{Grade: wire.GradeWrong, Check: findings.Disk, Node: s.Node, Storage: p.ID,
+		What: fmt.Sprintf("%s refuses puts: the disk of node %s is full, apart from storage_min_free", naming.Instance(p), full)}
+	if full != s.Node {
+		f.Remedy = fmt.Sprintf("Delete objects, or free some space on node %s.", full)
+		return f
+	}
+
+	f.Remedy, f.Command = s.fullDiskRemedy(p, ownDir), shell.Join("df", "-h", ownDir)
+	return f
 }
 
 func (s *SpaceMonitor) fullDiskRemedy(p *wire.PersistentInstance, dir string) string {
