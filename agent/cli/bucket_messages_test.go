@@ -48,6 +48,15 @@ func TestBucketFailuresSayBucket(t *testing.T) {
 	}
 }
 
+func TestBucketCommandsSayThatANameIsACluster(t *testing.T) {
+	fx := newBucketFixture(t)
+	fx.run("cluster create hot --node-tag site --wait 1ms", 5)
+
+	for _, verb := range []string{"info", "check", "scan", "remove"} {
+		fx.run("bucket "+verb+" hot", command.ExitNotFound, `"hot" is a cluster, not a bucket: see framedb cluster info hot`)
+	}
+}
+
 func TestStatusOfBucketsSaysBucket(t *testing.T) {
 	fx := newBucketFixture(t)
 	fx.create("corpus")

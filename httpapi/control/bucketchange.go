@@ -39,7 +39,10 @@ func (s *Service) BucketsNamed(c *gin.Context, name wire.FrameDBID) ([]*wire.Per
 	}
 
 	row, found := v.Persistent(name)
+	_, isCluster := v.Cluster(wire.ClusterName(name))
 	switch {
+	case !found && isCluster:
+		return nil, wire.Errorf(wire.CodeNotFound, "%q is a cluster, not a bucket: see framedb cluster info %[1]s", name)
 	case !found:
 		return nil, wire.Errorf(wire.CodeNotFound, "bucket %q is unknown; framedb bucket list shows the buckets", name)
 	case !row.Layout().IsBucket():
