@@ -224,9 +224,10 @@ func (w *watchTx) readBatches(ctx context.Context, from bodies.WatchPosition) (r
 	return rows, next, err
 }
 
+// unnumbered returns the first keys without a number. With seq in the ORDER BY, MariaDB would sort all of them.
 func (w *watchTx) unnumbered(ctx context.Context, keys span) ([]sequenced, error) {
 	inSpan, args := where[[]byte]("k", keys)
-	return w.selectRows(ctx, "seq IS NULL AND "+inSpan+" ORDER BY seq, k", args, watchBatch)
+	return w.selectRows(ctx, "seq IS NULL AND "+inSpan+" ORDER BY k", args, watchBatch)
 }
 
 // number makes the rows the next batch.

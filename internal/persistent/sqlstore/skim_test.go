@@ -1,6 +1,7 @@
 package sqlstore_test
 
 import (
+	"database/sql"
 	"fmt"
 	"slices"
 	"strings"
@@ -111,16 +112,12 @@ func TestFoldersTakeFewRowReads(t *testing.T) {
 			}
 		}
 
-		reads := func() int {
-			return number(t, db, "SELECT CAST(SUM(variable_value) AS SIGNED) FROM information_schema.global_status"+
-				" WHERE variable_name IN ('HANDLER_READ_NEXT', 'HANDLER_READ_RND_NEXT')")
-		}
 		for range 2 {
 			for name, list := range listings {
 				for _, prefix := range []string{"", "0"} {
-					before := reads()
+					before := rowReads(t, db)
 					got, err := list(prefix)
-					if read := reads() - before; got != objects.MaxPage || err != nil || read > 15*folders {
+					if read := rowReads(t, db) - before; got != objects.MaxPage || err != nil || read > 15*folders {
 						t.Errorf("%s, prefix %q: got %d folders and %v by %d reads, want a full page by at most %d",
 							name, prefix, got, err, read, 15*folders)
 					}
@@ -129,6 +126,12 @@ func TestFoldersTakeFewRowReads(t *testing.T) {
 			mustExec(t, db, "ANALYZE TABLE "+tables)
 		}
 	}
+}
+
+// rowReads returns how many rows MariaDB has read in ranges and in whole tables.
+func rowReads(t *testing.T, db *sql.DB) int {
+	return number(t, db, "SELECT CAST(SUM(variable_value) AS SIGNED) FROM information_schema.global_status"+
+		" WHERE variable_name IN ('HANDLER_READ_NEXT', 'HANDLER_READ_RND_NEXT')")
 }
 
 func TestSkimOfALinkEndsWithItsFiles(t *testing.T) {
