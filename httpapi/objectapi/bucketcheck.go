@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"fmt"
 	"net/url"
 	"sync"
 	"time"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/web"
+	"github.com/framedb/framedb/internal/persistent/buckets/checks"
 	"github.com/framedb/framedb/internal/transfer/backup"
 )
 
@@ -129,11 +129,9 @@ func (s *Service) checkStoreAndMembers(
 
 		pages, err := s.checkOnItsNode(ctx, c, bucketFolder{p, m.Node}, false, func(wire.BackupProgress) {})
 		if err != nil {
-			pages.Incomplete = wire.AsError(err).Message
+			pages.Incomplete = checks.NotRead(m.Node, wire.AsError(err).Message)
 		}
-		if pages.Incomplete != "" {
-			unchecked = fmt.Sprintf("the database on %s was not read: %s", m.Node, pages.Incomplete)
-		}
+		unchecked = cmp.Or(unchecked, pages.Incomplete)
 		replaced += pages.Replaced
 	}
 

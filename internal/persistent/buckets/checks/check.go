@@ -1,6 +1,7 @@
 package checks
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -21,13 +22,12 @@ const maxSilent = 2
 func (s *Service) Check(ctx context.Context, p *wire.PersistentInstance, progress func(wire.BackupProgress)) (report wire.BucketCheck, err error) {
 	start := time.Now()
 
-	var replaced int64
-	if isDamaged, err := s.checkMemberPages(ctx, p); err != nil {
+	member, err := s.CheckPages(ctx, p)
+	if err != nil {
 		return report, err
-	} else if isDamaged {
-		replaced++
 	}
 
+	replaced := member.Replaced
 	err = s.cfg.Catalogs(ctx, p.ID, func(catalog bodies.Catalog) (err error) {
 		report, err = Check(ctx, s.checkerOf(p, catalog, func(bodies.Entry) { replaced++ }), s.cfg.Folders.Dir(p), progress)
 		report.Replaced = replaced
@@ -41,6 +41,7 @@ func (s *Service) Check(ctx context.Context, p *wire.PersistentInstance, progres
 	}
 
 	report.Bucket, report.Links = p.ID, s.cfg.View().LinkFolders(p.ID)
+	report.Incomplete = cmp.Or(report.Incomplete, member.Incomplete)
 	return report, err
 }
 

@@ -3,6 +3,7 @@ package checks
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/lib/findings"
+	"github.com/framedb/framedb/internal/lib/retry"
 	"github.com/framedb/framedb/internal/persistent/bodies"
 	"github.com/framedb/framedb/internal/persistent/buckets/folders"
 	"github.com/framedb/framedb/internal/persistent/copies"
@@ -21,6 +23,9 @@ const (
 	recheckInterval = time.Hour
 	// handoverTimeout is how long calls wait for a standby to replace the member with a damaged page.
 	handoverTimeout = time.Minute
+	// syncTimeout is how long a check waits for its member. A node may learn last that its own member is synced.
+	syncTimeout  = 10 * time.Second
+	syncInterval = 100 * time.Millisecond
 )
 
 // damagedDatabases remembers the buckets in whose databases this agent has met a damaged page.
@@ -116,36 +121,56 @@ func (g pages) AwaitsStandby() bool {
 	return slices.ContainsFunc(p.Members, isIntactStandby)
 }
 
-// CheckPages is the part of Check that each member of a bucket in a store does for itself.
+// CheckPages is the part of Check that reads the pages of this node's member of a bucket, if it has one.
+// The member reports the damage that it finds.
 func (s *Service) CheckPages(ctx context.Context, p *wire.PersistentInstance) (wire.BucketCheck, error) {
 	report := wire.BucketCheck{Bucket: p.ID}
-	isDamaged, err := s.checkMemberPages(ctx, p)
-	if isDamaged {
-		report.Replaced = 1
+	own, isMember := copies.MemberOn(p, s.cfg.Node)
+	if !isMember || s.cfg.Members == nil {
+		return report, nil
 	}
-	return report, err
-}
 
-// checkMemberPages reads the pages of this node's member of a bucket. The member reports the damage that it finds.
-func (s *Service) checkMemberPages(ctx context.Context, p *wire.PersistentInstance) (isDamaged bool, err error) {
-	if own, _ := copies.MemberOn(p, s.cfg.Node); !own.Synced || s.cfg.Members == nil {
-		return false, nil
+	// The pages of a member that is not synced may be torn until it has recovered.
+	if !own.Synced && !s.awaitSynced(ctx, p.ID) {
+		report.Incomplete = NotRead(own.Node, own.Reason)
+		return report, ctx.Err()
 	}
 
 	stored, err := copies.Load(s.cfg.View(), p)
 	if err != nil {
-		return false, err
+		return report, err
 	}
 	server, err := s.cfg.Members.Observe(ctx, galera.Folder{ID: p.ID, Identity: stored.Record.Identity})
 	if err != nil {
-		return false, err
+		return report, err
 	}
 
 	err = server.Dir.Check(ctx)
-	if _, isDamaged = errors.AsType[galera.DamageError](err); isDamaged {
-		return true, nil
+	if _, isDamaged := errors.AsType[galera.DamageError](err); isDamaged {
+		report.Replaced = 1
+		return report, nil
 	}
-	return false, err
+	return report, err
+}
+
+// NotRead is the text of wire.BucketCheck.Incomplete for a member whose pages were left out.
+func NotRead(node wire.NodeName, reason string) string {
+	return fmt.Sprintf("the database on %s was not read: %s", node, reason)
+}
+
+// awaitSynced reports whether this node's member becomes synced within syncTimeout.
+func (s *Service) awaitSynced(ctx context.Context, id wire.FrameDBID) bool {
+	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
+	defer cancel()
+
+	for retry.Sleep(ctx, syncInterval) {
+		if p, found := s.cfg.View().Persistent(id); found {
+			if own, _ := copies.MemberOn(p, s.cfg.Node); own.Synced {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func (s *Service) hasDamagedDatabase(p *wire.PersistentInstance) bool {
