@@ -10,6 +10,8 @@ tidb-server -V | sed -n 1p
 failed=0
 run() { go test -count 1 -timeout 30m -run "$2" "./$1" || failed=1; }
 run internal/persistent/sqlstore '^TestTiDB(Passes|Handles|Write|Reaches|Listings)|TrailingSpace|ForeignRow'
+run internal/persistent/buckets/watch .
+run internal/persistent/expiry .
 run httpapi/s3 ServesS3Clients
 run internal/transfer/backup 'RoundTrips|TrailingSpace|DatabaseKill'
 run internal/cameras/recording .

@@ -180,7 +180,7 @@ func testWatchBeginsAgainAfterARestore(t *testing.T, b *buckettest.Bucket) {
 	putSmall(t, b, "a", "b")
 	early := newWatcher(t, b.Catalog, "", true)
 	early.want("a", "b")
-	execAll(t, b, "CREATE TABLE saved AS SELECT * FROM framedb_watch")
+	execAll(t, b, "CREATE TABLE saved (epoch BIGINT, n BIGINT)", "INSERT INTO saved SELECT * FROM framedb_watch")
 
 	late := *early
 	putSmall(t, b, "lost")
