@@ -205,10 +205,10 @@ func TestBucketReturnsToItsOldFolderIfItCannotStartOnTheNewNode(t *testing.T) {
 	from, to := s.Agents[0], s.Agents[1]
 
 	// An older MariaDB refuses the files of a newer one.
-	programs := t.TempDir()
+	program := filepath.Join(t.TempDir(), "mariadbd")
 	script := "#!/bin/sh\ncase \"$*\" in *--datadir*) echo 'unsupported redo log format' >&2; exit 1;; esac\nexec /usr/sbin/mariadbd \"$@\"\n"
-	agenttest.Must(t, os.WriteFile(filepath.Join(programs, "mariadbd"), []byte(script), 0o755))
-	to.Env = append(to.Env, "PATH="+programs+":"+os.Getenv("PATH"))
+	agenttest.Must(t, os.WriteFile(program, []byte(script), 0o755))
+	to.Env = append(to.Env, "FRAMEDB_MARIADBD="+program)
 
 	s.createBucket("--node n1")
 	s.write()()
