@@ -121,7 +121,7 @@ test-install: setup ## Run the README, the jobs with models and the tutorial out
 	@internal/dev/test-install.sh
 
 .PHONY: test-deploy
-test-deploy: ## Follow the manual with a real Docker and a real systemd, in a lab without a route out (sudo; ENGINES=compose or systemd)
+test-deploy: ## Test the last commit with a real Docker and a real systemd, in a lab without a route out; it keeps several GB in ~/.cache/framedb-deploy (sudo, cgroup v1; ENGINES=compose or systemd)
 	@internal/test/system/deploytest/run.sh $(ENGINES)
 
 .PHONY: test-tidb
@@ -129,7 +129,7 @@ test-tidb: setup ## Run the tests of persistent instances on the tidb-server in 
 	internal/dev/test-tidb.sh
 
 .PHONY: test-replicated
-test-replicated: setup ## Run the long scenarios of three copies and of moves (sudo), and kill nodes of an external Galera and of SeaweedFS during puts
+test-replicated: setup ## Run the long scenarios of three copies and of moves, and kill nodes of an external Galera and of SeaweedFS during puts (sudo, micromamba, loop devices)
 	@internal/dev/require.sh /usr/lib/galera/libgalera_smm.so galera-4
 	internal/dev/with-server.sh seaweedfs go test -count 1 -timeout 30m -v -parallel 1 -tags replicated ./internal/test/system/replicated
 	go test -count 1 -timeout 60m -v -parallel 1 -tags replicated ./internal/test/system/copies
