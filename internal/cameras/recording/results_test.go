@@ -171,6 +171,7 @@ func TestLabelsOfALineMatchInAnyLetterCase(t *testing.T) {
 }
 
 // A camera at 5 fps gives 432,000 results a day. Each has two cars, and each tenth a person too.
+// The time covers the agent's reader and MariaDB, but neither HTTP nor the client.
 func BenchmarkResultsSearch(b *testing.B) {
 	const segmentsPerHour, perSegment = 360, 50
 	const box = `{"box":[412.5,120.25,518.75,344.5],"label":%q,"score":0.973,"track":17}`

@@ -32,6 +32,8 @@ func commonCases() []costCase {
 
 // compareOnDisk compares S3, an instance's Go client and ingestion with MinIO. The group local has a
 // bucket's own clients.
+//
+// MinIO's small puts can vary by a factor of two between runs, so publish the worse ratio of two runs.
 func (c *s3Comparison) compareOnDisk() {
 	instance := c.goWay(c.instance.name, c.instance.agent, s3Bucket, c.instance.pids)
 	ours, peer := []*objectWay{c.bucket.s3Way(), instance, c.instance.s3Way()}, c.minio.s3Way()
@@ -54,6 +56,9 @@ func (b *bench) createRecordFolders(bucket *objectWay) {
 }
 
 // compareInMemory compares a cluster's objects with go-redis, and the FrameDB class with redis-py.
+//
+// Go puts from a bytes.Reader. Other readers cost a further copy, and above 4 MiB a second one in Redis.
+// The class reads a source's frames from shared memory once it has seen a frame of 256 KiB there.
 func (b *bench) compareInMemory(n *node) {
 	compare := func(ours, peer *objectWay, cases ...costCase) {
 		b.compareCosts(costComparison{ours: []*objectWay{ours}, peer: peer, objects: objectsInMemory}, cases...)

@@ -134,6 +134,7 @@ func measurePreparedVideo(b *bench, name string) {
 	d.compareWays(name+", time against the faster peer", order, goal{upper: 1.05}, "unprepared")
 }
 
+// measureSimulatedCores replaces each decode by a sleep, so that eight threads act like eight cores.
 func measureSimulatedCores(b *bench, name string) {
 	d := &decodeBench{jobBench: b.startJobBench()}
 	simulate := func(way string, inputs int, model, decode float64) decodeResult {

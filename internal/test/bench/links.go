@@ -43,6 +43,7 @@ func measureLinks(b *bench) {
 }
 
 // makeTree returns a directory of old files. They are sparse, because a scan reads no bytes.
+// Their modification times are set back, as after cp -p, which makes a scan cost more. The kernel's cache has all.
 func (b *bench) makeTree(files int) string {
 	tree, old := b.tempDir(), time.Now().Add(-time.Hour)
 

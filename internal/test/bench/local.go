@@ -125,6 +125,8 @@ type localSeconds struct{ File, Open, Local []float64 }
 const largeFileRow = "Python reads %s on the node against a plain file, %s"
 
 // compareLargeFile compares an object on its bucket's node with a plain file. The page cache has both.
+// The path is a symbolic link here. A path that is a copy also costs the time to write it. A reflink avoids
+// that, but its reads do not share the file's page cache.
 func compareLargeFile(b *bench) {
 	size := int64(1 << 30)
 	if b.small {

@@ -13,6 +13,7 @@ import (
 
 // measureReplicas compares default writes, which wait for one of two replicas, with writes that do not wait.
 // It also compares the puts with go-redis, which then waits for a replica too.
+// All members share one machine, so a network adds its round trip.
 func measureReplicas(b *bench) {
 	a := b.newAgent()
 	b.start(a)
