@@ -85,7 +85,9 @@ func (r localReader) read(ctx context.Context, holder wire.NodeName, id, key str
 	}
 
 	data, err = r.fetch(ctx, node, id, key)
-	r.hasFailed.Store(holder, err != nil && wire.CodeOf(err) != wire.CodeNotFound)
+	if ctx.Err() == nil { // a reader that has left says nothing about the holder
+		r.hasFailed.Store(holder, err != nil && wire.CodeOf(err) != wire.CodeNotFound)
+	}
 	switch known := slices.ContainsFunc(r.agent.gossip.Members(), func(m cluster.Member) bool { return m.Name == holder }); {
 	case err == nil:
 		return data, func() {}, nil

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net/http"
@@ -86,7 +87,13 @@ func TestLocalReaderAsksAHolderThatGossipMissesUntilItFails(t *testing.T) {
 	}
 
 	wantRead("pixels", nil, 1)
-	wantRead("pixels", nil, 2)
+
+	left, leave := context.WithCancel(t.Context())
+	leave()
+	if _, _, err := reader.readForConsumer(left, "holder", "id", "cam?0?0__1__8x8"); !errors.Is(err, wire.ErrUnavailable) {
+		t.Fatalf("a consumer that has left got %v, want %v", err, wire.ErrUnavailable)
+	}
+	wantRead("pixels", nil, 2) // that was no failure of the holder
 	wantRead("", wire.ErrNotFound, 3)
 	wantRead("", wire.ErrNotFound, 3)
 
