@@ -22,7 +22,8 @@ A damaged object stays marked until it is restored, replaced or deleted, or unti
 a check finds it whole again. Files that belong to no object are named and kept.
 Of three copies, each checks its own files, and replaces bad ones from the others.
 
-The exit code is 1 for damage, and 5 if a disk, a store or a node does not answer.
+The exit code is 1 for damage. It is 5 if a disk, a store or a node does not answer,
+or if a member has not caught up with the other copies.
 The check bypasses all caches, skips keys that are created meanwhile, and rewrites the
 records that a rebuild needs. It does not look for unknown files in an S3 store.`,
 		Example:           "  framedb bucket check corpus",
