@@ -20,7 +20,7 @@ import (
 
 const (
 	fleetTag = "site"
-	// fleetTimeout bounds each wait. Data format 4 needs a minute to replace a dead server.
+	// fleetTimeout bounds each wait.
 	fleetTimeout = 2 * time.Minute
 )
 
@@ -28,8 +28,6 @@ const (
 type fleet struct {
 	videoBench // its agent is that of the first node
 	nodes      []*fleetNode
-	// places is false for a binary before data format 5, which has no placed mappings.
-	places bool
 }
 
 type fleetNode struct {
@@ -117,21 +115,13 @@ func (f *fleet) awaitMembers() {
 			return fmt.Errorf("%d of %d nodes are alive, and the leader is %q", live, len(f.nodes), status.Leader)
 		}
 
-		f.agent, f.places = f.nodes[0].agent, status.Members[0].DataFormat >= 5
+		f.agent = f.nodes[0].agent
 		return nil
 	}))
 }
 
 func (f *fleet) createClusters() {
-	if f.places {
-		f.framedb("cluster create cameras --node-tag %s --each-node", fleetTag)
-	} else {
-		// Each new cluster goes to a node that owns the fewest.
-		spec := wire.ClusterSpec{NodeTag: fleetTag, Replicas: 1, Quorum: 1}
-		for i := range f.nodes {
-			must(f.agent.api.CreateCluster(f.ctx, wire.CreateCluster{Name: wire.ClusterName(fmt.Sprint("cameras-", i)), ClusterSpec: spec}, 0))
-		}
-	}
+	f.framedb("cluster create cameras --node-tag %s --each-node", fleetTag)
 
 	check(f.until(fleetTimeout, func() error {
 		clusters := must(f.agent.api.Status(f.ctx)).Clusters

@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"os"
 	"syscall"
 	"time"
 
@@ -36,14 +35,10 @@ func (f *fleet) startCameraChain(prefix string, n *fleetNode) *cameraChain {
 		last:     join("last", "tracker.*", false),
 	}
 
-	placed := ""
-	if f.places {
-		placed = "--placed"
-	}
 	url := videotest.NewCamera(f, videotest.Spec{Frames: 10 * movedFPS, FPS: movedFPS}, "").URL()
 	for i := range movedCameras {
 		source := wire.SourceID(fmt.Sprint(prefix, "camera-", i))
-		f.framedb("source map %s --groups --cluster %s %s", source, n.cluster, placed)
+		f.framedb("source map %s --groups --cluster %s --placed", source, n.cluster)
 		f.framedb("ingestion set %s --camera %s", source, url)
 		c.sources = append(c.sources, source)
 	}
@@ -70,10 +65,6 @@ func (f *fleet) awaitFrames(consumer *arrivals, sources []wire.SourceID, after t
 
 // measureDrain drains a node with cameras.
 func (f *fleet) measureDrain() {
-	if !f.places {
-		fmt.Fprintln(os.Stderr, "bench: fleet: skipped, because a drain moves no camera before data format 5")
-		return
-	}
 	n := f.nodes[1]
 	c := f.startCameraChain("drain-", n)
 
@@ -152,7 +143,5 @@ func (f *fleet) measureDeath() {
 
 	const name = "death: until all cameras of the server have frames"
 	f.report(name, f.awaitFrames(c.plain, c.sources, died).Seconds(), "s", goal{upper: 25})
-	if f.places {
-		f.report(name+", behind two stages", f.awaitFrames(c.last, c.sources, died).Seconds(), "s", goal{upper: 25})
-	}
+	f.report(name+", behind two stages", f.awaitFrames(c.last, c.sources, died).Seconds(), "s", goal{upper: 25})
 }
