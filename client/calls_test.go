@@ -462,6 +462,24 @@ func TestCallAllowsRequestedWait(t *testing.T) {
 	})
 }
 
+func TestRequestedWaitDoesNotUseUpRetries(t *testing.T) {
+	dropLater := func(w http.ResponseWriter, r *http.Request) {
+		<-time.After(time.Minute)
+		drop(w, r)
+	}
+
+	for wait, want := range map[time.Duration]error{5 * time.Minute: nil, 90 * time.Second: wire.ErrOutcomeUnknown} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newNetwork(t)
+			n.add(addrA, dropLater, dropLater, dropLater, dropLater, ok(wire.PersistentInstance{}))
+			c := n.client(t, client.Config{RetryFor: 10 * time.Second}, addrA)
+			if _, err := c.MoveStorage(t.Context(), "a", wire.MoveStorage{To: "n2"}, wait); !errors.Is(err, want) {
+				t.Errorf("with a wait of %v and a failure in each of four minutes: got %v, want %v", wait, err, want)
+			}
+		})
+	}
+}
+
 func TestCallEndsWithContext(t *testing.T) {
 	t.Parallel()
 	c := newClient(t, client.Config{}, newFakeAgent(t, hang))

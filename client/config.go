@@ -75,9 +75,10 @@ type Config struct {
 	// are alive but slow: the client leaves a dead or frozen agent within a second if another
 	// one responds. A low value can cut off large transfers. The default is 30 s.
 	Timeout time.Duration
-	// RetryFor is how long a call is retried after its first failure. A high value outlasts
-	// elections and agent restarts; a low one reports failures sooner. The default is 10 s. A
-	// negative value disables retries, except for immediate failover to another agent.
+	// RetryFor is how long a call is retried after its first failure, in addition to any requested
+	// wait. A high value outlasts elections and agent restarts; a low one reports failures sooner.
+	// The default is 10 s. A negative value disables retries, except for immediate failover to
+	// another agent.
 	RetryFor time.Duration
 	// AwaitApplied makes a change of a mapping return only when the agent that took it shows it to
 	// all its callers. Without it, other clients may read the former mapping there for a moment.

@@ -64,6 +64,7 @@ func (c *Client) sendFor(ctx context.Context, r request, limit time.Duration) ([
 	}
 
 	pauses := newBackoff(limit, maxPause)
+	pauses.wait = r.wait
 	unknown := false // an attempt may have taken effect
 	for {
 		agent, err := choose(ctx)
@@ -75,6 +76,7 @@ func (c *Client) sendFor(ctx context.Context, r request, limit time.Duration) ([
 		}
 
 		agent = cmp.Or(r.only, agent)
+		start := time.Now()
 		var body []byte
 		if r.readsState {
 			body, err = c.tryRead(ctx, agent, r)
@@ -90,6 +92,7 @@ func (c *Client) sendFor(ctx context.Context, r request, limit time.Duration) ([
 		}
 		unknown = unknown || r.changes() && mayHaveApplied(err)
 		c.log.Info("call failed", "method", r.method, "path", r.path, "agent", agent.addr, "err", err)
+		pauses.attempted(time.Since(start))
 		tries := c.agents.markFailed(ctx, agent, err)
 		if unknown && r.once || !pauses.next(ctx, tries, after) {
 			return nil, callError(ctx, err, unknown)
@@ -187,12 +190,23 @@ func errorOfResponse(a *agent, res *http.Response) error {
 type backoff struct {
 	grow  retry.Backoff
 	limit time.Duration
-	until time.Time // zero before the first failure
-	tries int       // since the last pause
+	wait  time.Duration // what is left of the wait that the caller has asked for
+	until time.Time     // zero before the first failure
+	tries int           // since the last pause
 }
 
 func newBackoff(limit, longest time.Duration) *backoff {
 	return &backoff{grow: retry.NewBackoff(firstPause, longest), limit: limit}
+}
+
+// attempted records how long a failed attempt took. A requested wait does not count against the
+// limit, because a few short failures that lie minutes apart would end it.
+func (p *backoff) attempted(took time.Duration) {
+	waited := min(took, p.wait)
+	p.wait -= waited
+	if !p.until.IsZero() {
+		p.until = p.until.Add(waited)
+	}
 }
 
 // next waits for the next attempt. It returns false if ctx ends or the pause would exceed

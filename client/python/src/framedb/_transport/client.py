@@ -45,6 +45,11 @@ class Backoff:
     def __init__(self, limit: float | None) -> None:
         self._limit, self._deadline, self._next = limit, 0.0, 0.05
 
+    def extend(self, seconds: float) -> None:
+        """Leave this time out of the limit."""
+        if self._deadline:
+            self._deadline += seconds
+
     def wait(self, minimum: float = 0.0) -> bool:
         """Wait for the next attempt. Return False if there is none."""
         now = time.monotonic()
@@ -94,7 +99,7 @@ class Client:
         once: bool = False,
         own_ids: bool = False,
     ) -> Response:
-        """Send a request until an agent answers it, or `retry_for` seconds after its first failure.
+        """Send a request until an agent answers it, or its retries have taken `retry_for` seconds.
 
         `wait` is how long the agent may block on purpose. `once` is for a change that must not be repeated. Other
         changes get an idempotency key, unless the body has `own_ids`.
@@ -119,7 +124,7 @@ class Client:
 
         if reads_state:
             return self.run(lambda agent: self._detour.read(send, self.agents, self.settings.timeout, agent))
-        return self.run(send, mutates, once)
+        return self.run(send, mutates, once, wait)
 
     def delete(self, target: str, condition: Mapping[str, str], locally: Callable[[Agent], bool] | None) -> None:
         """Delete an object. Each attempt first calls `locally`, and uses HTTP if that returns False.
@@ -134,17 +139,19 @@ class Client:
 
         self.run(attempt, mutates=True, once=True)
 
-    def run(self, call: Callable[[Agent], T], mutates: bool = False, once: bool = False) -> T:
+    def run(self, call: Callable[[Agent], T], mutates: bool = False, once: bool = False, wait: float = 0.0) -> T:
         """Call `call` with an agent, and retry transient errors at other agents for `retry_for` seconds.
 
-        With `once` it is not called again when a change may have happened. Raises Error.
+        The first `wait` seconds of the attempts do not count, because a few short failures that lie minutes apart
+        would end a requested wait. With `once` it is not called again when a change may have happened. Raises Error.
         """
         backoff, uncertain = None, False  # most calls need no backoff
         started = time.monotonic()
         while True:
-            retry_after = 0.0
+            retry_after, called_at = 0.0, 0.0
             try:
                 agent = self.current()
+                called_at = time.monotonic()
                 return call(agent)
             except NoResponseError as e:
                 self.mark_failed(e.agent)
@@ -158,7 +165,10 @@ class Client:
                 error, retry_after = e, e.retry_after
                 uncertain = uncertain or e.code == "outcome_unknown"
 
+            waited = min(time.monotonic() - called_at, wait) if called_at else 0.0
+            wait -= waited
             backoff = backoff or Backoff(self.settings.retry_for)
+            backoff.extend(waited)
             if (uncertain and once) or not backoff.wait(retry_after):
                 raise final_error(error, uncertain)
             if isinstance(error, NoResponseError) and not error.sent and time.monotonic() - started > _SILENCE:
