@@ -24,6 +24,10 @@ import (
 // cannot be reached.
 func (c *Consumer) joinAll(ctx context.Context) (notes []string, err error) {
 	memberships := c.memberships.List()
+	if len(memberships) == 1 {
+		return nil, c.joinOnly(ctx, memberships[0])
+	}
+
 	errs := make([]error, len(memberships))
 	var joining task.Group
 	for i, m := range memberships {
@@ -40,6 +44,47 @@ func (c *Consumer) joinAll(ctx context.Context) (notes []string, err error) {
 		}
 	}
 	return notes, nil
+}
+
+// joinOnly joins a consumer's only cluster, and waits for it as long as a failover takes. It gives up
+// earlier if a source leaves that cluster meanwhile, because the next Open can go on without it.
+func (c *Consumer) joinOnly(ctx context.Context, m *membership.Membership) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	var watching task.Group
+	defer watching.Wait()
+	defer cancel(nil)
+
+	watching.Go(func() {
+		if retry.Sleep(ctx, c.hub.clusterTimeout) {
+			cancel(c.awaitDeparture(ctx, m.Cluster().Name()))
+		}
+	})
+
+	err := m.Sync(ctx)
+	if err != nil && errors.Is(context.Cause(ctx), wire.ErrUnavailable) {
+		return context.Cause(ctx)
+	}
+	return err
+}
+
+// awaitDeparture returns an ErrUnavailable once one of the consumer's sources is on another cluster.
+// Otherwise it returns the error of ctx.
+func (c *Consumer) awaitDeparture(ctx context.Context, silent wire.ClusterName) error {
+	m := newMatcher(c.hub.cfg.Node, &c.spec)
+	m.isMember = c.hasMembership
+	for {
+		view := c.hub.cfg.View()
+		m.advance(view)
+		for source, t := range m.targets {
+			if t.Cluster != silent {
+				return wire.Errorf(wire.CodeUnavailable, "cluster %s does not answer, and %s is now on cluster %s: connect again", silent, source, t.Cluster)
+			}
+		}
+
+		if err := view.Changed(ctx); err != nil {
+			return err
+		}
+	}
 }
 
 // followMappings adjusts the memberships whenever the mappings or the group's record change.

@@ -1,8 +1,13 @@
 package groups
 
 import (
+	"crypto/rand"
+	"errors"
+	"strings"
 	"testing"
+	"time"
 
+	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/test/testkit"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -31,4 +36,29 @@ func TestMoveAsksNoClusterThatIsDeadOrUninvolved(t *testing.T) {
 	testkit.Until(t, "the consumer follows", testkit.Holds(func() bool { return len(c.joinedClusters()) == 2 }))
 	f[0].put("cam-2a", 1)
 	f[0].wantPassed(c, "1 restarted")
+}
+
+func TestOpenStopsWaitingForADeadClusterThatItsSourceHasLeft(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, 2, 1)
+	f[0].clusterTimeout = time.Millisecond
+	defer f[1].stall()()
+
+	in := recorder("cam-2a")
+	in.Consumer = rand.Text()
+	opened := make(chan error, 1)
+	go func() {
+		_, _, err := f[0].Open(t.Context(), in)
+		opened <- err
+	}()
+	testkit.Until(t, "the consumer joins", testkit.Holds(func() bool {
+		f[0].Hub.mu.Lock()
+		defer f[0].Hub.mu.Unlock()
+		return len(f[0].listeners) == 1
+	}))
+
+	f[0].request(state.ReassignSource{Source: "cam-2a", NodeTag: "t1", Cluster: "c1", Restarted: true})
+	if err := <-opened; !errors.Is(err, wire.ErrUnavailable) || !strings.Contains(err.Error(), "cam-2a is now on cluster c1") {
+		t.Errorf("got %v, want %v because of the move", err, wire.ErrUnavailable)
+	}
 }
