@@ -4,7 +4,6 @@ It reads its order as JSON, and prints the figures as JSON. Each way imports onl
 """
 
 import io
-import itertools
 import json
 import os
 import signal
@@ -21,7 +20,7 @@ FLOATS = 256
 FILES_IN_DIRECTORY = 1000
 
 first_calls: list[float] = []
-numbers = itertools.count(1)
+numbers = iter(range(1, sys.maxsize))  # Daft pickles it, which itertools.count does not allow
 
 
 def embed(data: bytes) -> Any:
