@@ -148,10 +148,8 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger, onReady func(
 	}
 }
 
-func runOnce(ctx context.Context, cfg config.Config, log *slog.Logger, onReady func(config.Config)) error {
-	ctx, exit := context.WithCancel(ctx)
-	defer exit()
-
+// newAgent returns an agent that has started nothing. exit ends the context with which it will start.
+func newAgent(cfg config.Config, log *slog.Logger, exit context.CancelFunc) (*agent, error) {
 	a := &agent{
 		cfg: cfg, log: log, started: time.Now(), exit: exit,
 		metrics:   prometheus.NewRegistry(),
@@ -166,6 +164,14 @@ func runOnce(ctx context.Context, cfg config.Config, log *slog.Logger, onReady f
 	if a.counters, err = refcount.NewCounters(a.metrics); err == nil {
 		a.crashes, err = crashlog.New(a.metrics)
 	}
+	return a, err
+}
+
+func runOnce(ctx context.Context, cfg config.Config, log *slog.Logger, onReady func(config.Config)) error {
+	ctx, exit := context.WithCancel(ctx)
+	defer exit()
+
+	a, err := newAgent(cfg, log, exit)
 	if err == nil {
 		err = a.start(ctx)
 	}

@@ -17,8 +17,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/framedb/framedb/agent/cli/local"
 	"github.com/framedb/framedb/agent/config"
 	"github.com/framedb/framedb/client/wire"
@@ -73,10 +71,9 @@ func startInProcess(b *testing.B, dir string) *agent {
 	if err != nil {
 		b.Fatal(err)
 	}
-	log := slog.New(slog.DiscardHandler)
-	a := &agent{
-		cfg: cfg, log: log, started: time.Now(), metrics: prometheus.NewRegistry(), peers: newPeers(),
-		lifecycle: lifecycle{log: log}, failed: make(chan error, 8),
+	a, err := newAgent(cfg, slog.New(slog.DiscardHandler), func() {})
+	if err != nil {
+		b.Fatal(err)
 	}
 	if err := a.start(b.Context()); err != nil {
 		b.Fatal(err, a.lifecycle.stop())
