@@ -58,7 +58,9 @@ def epoch(source: str, count: int) -> float:
     before = sum(os.times()[:4])
     data = Files(Path(source)) if Path(source).is_absolute() else framedb.torch.Objects(source, transform=decode)
 
-    seen = sum(len(batch) for batch in torch.utils.data.DataLoader(data, batch_size=64, shuffle=True, num_workers=2))
+    # os.times() would miss the workers of a fork server, which are not children of this process.
+    loader = torch.utils.data.DataLoader(data, 64, shuffle=True, num_workers=2, multiprocessing_context="fork")
+    seen = sum(len(batch) for batch in loader)
     if seen != count:
         sys.exit(f"the epoch over {source} has {seen} pictures, want {count}")
     return sum(os.times()[:4]) - before
