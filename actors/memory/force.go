@@ -9,6 +9,10 @@ import (
 	"github.com/framedb/framedb/deploy/newest"
 )
 
+// maxMissedRounds is how many rounds must find the chosen member silent before a forced choice is refused.
+// One is not enough, because a stopped member counts as running whenever its node answers late.
+const maxMissedRounds = 4
+
 // forcePromotion makes a running replica a master, because an operator has forced that choice. The driver
 // then tells the Sentinels.
 type forcePromotion struct {
@@ -64,7 +68,7 @@ func (p *planner) forceAdvice() string {
 // before anything acts on it, so it outlives this agent.
 func (p *planner) decideForced() Decision {
 	to, status := p.Handover.To, &p.Cluster.Status
-	wasAccepted := p.Handover.forced
+	wasAccepted, missedRounds := p.Handover.forced, p.Handover.missedRounds+1
 	p.Handover = nil // no member hands over
 
 	master, m := p.namedAndActing(), p.member(to)
@@ -77,6 +81,8 @@ func (p *planner) decideForced() Decision {
 		return Decision{forced: true}
 	case m == nil:
 		return Decision{Over: true, Err: p.noSuchMember(to)}
+	case m.Redis.Running && !m.Answers() && missedRounds < maxMissedRounds:
+		return Decision{missedRounds: missedRounds}
 	case m.Redis.Absent || (m.Redis.Running && !m.Answers()):
 		_, reason := p.health(m)
 		return Decision{Over: true, Err: wire.InField("to", wire.Errorf(wire.CodeConflict, "member %q is missing itself: %s; choose a member that is back", to, reason))}

@@ -3,6 +3,9 @@ package memory
 import (
 	"strings"
 	"testing"
+
+	"github.com/framedb/framedb/actors/round"
+	"github.com/framedb/framedb/client/wire"
 )
 
 func TestForceIsAdvisedOnlyWithoutAnActingMaster(t *testing.T) {
@@ -37,14 +40,49 @@ func TestForceIsNotAdvisedWhileTheMasterOfARemovedNodeAnswers(t *testing.T) {
 	}
 }
 
-func TestForceRefusesAMemberThatRunsButDoesNotAnswer(t *testing.T) {
-	in := backedUp(10)
+// forceSilentMember returns a cluster without a master, and its record with a request to force a member that does not answer.
+func forceSilentMember() (*Input, *Record, <-chan error) {
+	in, record := backedUp(10), NewRecord("", round.NewTurn())
 	killMaster(in)
 	in.Seen.Members[1].InfoErr = errUnobserved
-	in.Handover = &Handover{To: "x-redis-node-1", force: true}
+
+	answer, _ := record.ForceMaster("x-redis-node-1")
+	return in, record, answer
+}
+
+// decideRound decides the pending request once, and returns the forced member.
+func decideRound(t *testing.T, in *Input, record *Record) wire.FrameDBID {
+	t.Helper()
+	request := record.pendingHandover()
+	if request == nil {
+		t.Fatal("got an answer, want the request to be pending")
+	}
+	in.Handover = new(request.Handover)
 
 	plan := MakePlan(*in)
-	if plan.Handover.Err == nil || plan.Report.Status.ForcedMaster != "" {
-		t.Errorf("got %v and the choice %q, want a refusal", plan.Handover.Err, plan.Report.Status.ForcedMaster)
+	record.setDecision(request, plan.Handover)
+	return plan.Report.Status.ForcedMaster
+}
+
+func TestForceRefusesAMemberThatRunsButDoesNotAnswer(t *testing.T) {
+	in, record, answer := forceSilentMember()
+
+	for range maxMissedRounds {
+		if forced := decideRound(t, in, record); forced != "" {
+			t.Fatalf("got the choice %q, want none", forced)
+		}
+	}
+	if len(answer) == 0 || wire.CodeOf(<-answer) != wire.CodeConflict {
+		t.Error("got no conflict, want a refusal")
+	}
+}
+
+func TestForceOutlastsALateAnswerOfTheMembersNode(t *testing.T) {
+	in, record, _ := forceSilentMember()
+	decideRound(t, in, record)
+
+	in.Seen.Members[1].Redis.Running = false
+	if forced := decideRound(t, in, record); forced != "x-redis-node-1" {
+		t.Errorf("got the choice %q, want the stopped member", forced)
 	}
 }

@@ -16,6 +16,8 @@ type Handover struct {
 
 	// force allows a loss, and forced says that the request was accepted with one.
 	force, forced bool
+	// missedRounds counts the rounds in which To did not answer a request with force.
+	missedRounds int
 }
 
 // Decision is the state of a Handover after one round.
@@ -26,7 +28,8 @@ type Decision struct {
 	Over bool
 	Err  error
 
-	forced bool // the value for Handover.forced
+	forced       bool // the value for Handover.forced
+	missedRounds int  // the value for Handover.missedRounds
 }
 
 // decide evaluates the hand-over request before planning. It clears a finished request, so

@@ -54,7 +54,7 @@ func (r *Record) setDecision(request *handoverRequest, d Decision) {
 	if request == nil {
 		return
 	}
-	request.From, request.forced = d.From, d.forced
+	request.From, request.forced, request.missedRounds = d.From, d.forced, d.missedRounds
 	if d.Over {
 		r.endHandover(request, d.Err)
 	}
