@@ -35,6 +35,35 @@ func TestSimultaneousAgentsBootstrapOneCluster(t *testing.T) {
 	}
 }
 
+func TestFoundingMemberKnowsItsDeploymentFromItsFirstEntry(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, 3)
+	f.change = func(c *Config) {
+		c.Expect = 3
+		if c.Node == "n3" {
+			c.Membership.Interval = time.Hour // it makes no round after the founding
+		}
+	}
+	f.start("n3").HandleCalls(func(_ context.Context, request []byte) ([]byte, error) { return request, nil })
+	if got := f.store("n3").Deployment(); got != "" {
+		t.Errorf("got the deployment %q before the founding", got)
+	}
+
+	f.startAll("n1", "n2")
+	f.write("n1", "a")
+	f.ready("n3")
+	founder := f.store("n1")
+	if got, want := f.store("n3").Deployment(), founder.Deployment(); got == "" || got != want {
+		t.Errorf("got the deployment %q, want %q", got, want)
+	}
+	if _, err := founder.Call(f.ctx, "n3", nil); err != nil {
+		t.Errorf("a call of the founder: %v", err)
+	}
+	if !founder.Answers(f.ctx, "n3") {
+		t.Error("the founder takes n3 for silent")
+	}
+}
+
 // TestBootstrapWaitsForMissingAgent: the others wait for it.
 func TestBootstrapWaitsForMissingAgent(t *testing.T) {
 	t.Parallel()

@@ -218,7 +218,12 @@ func (s *Store) Addr() string { return s.port.Addr() }
 
 // Deployment returns the ID of this agent's deployment, or "" until it has founded or
 // joined one.
-func (s *Store) Deployment() string { return s.logs.record().Cluster }
+func (s *Store) Deployment() string {
+	if s.hasState() {
+		return s.logs.record().deploymentID() // a founding's first entry arrives before markFounded runs
+	}
+	return s.logs.record().Cluster
+}
 
 // DataID returns the ID that was generated with Dir. It never changes.
 func (s *Store) DataID() string { return s.logs.nodeMetadata.Load().ID }

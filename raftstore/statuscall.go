@@ -20,7 +20,7 @@ type StatusReply struct {
 	DataID   string
 	Expect   int
 	HasState bool
-	// Cluster, Promise (the founding's ID) and Abandoned come from the agent's record.
+	// Cluster is Store.Deployment. Promise (the founding's ID) and Abandoned come from the agent's record.
 	Cluster   string
 	Promise   string
 	Abandoned []string
@@ -50,7 +50,7 @@ func (m *membership) status() StatusReply {
 	leader, addr := m.s.currentLeader()
 	reported := StatusReply{
 		DataID: m.s.DataID(), Expect: m.s.cfg.Expect, HasState: m.s.hasState(),
-		Cluster: r.Cluster, Abandoned: r.Abandoned, Former: r.Former,
+		Cluster: m.s.Deployment(), Abandoned: r.Abandoned, Former: r.Former,
 		Leader: leader, LeaderAddr: addr, Applied: m.s.View().Index(), DiskFull: m.s.DiskFull() != nil,
 		Leaderless: m.s.isLeaderless(), Tags: m.s.cfg.Tags,
 	}
