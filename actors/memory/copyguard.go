@@ -80,12 +80,8 @@ func (g *CopyGuard) pass(ctx context.Context, clusters map[wire.ClusterName]*gua
 		c := clusters[name]
 		c.sentinels = g.Sentinels.Using(row.Status.TLS).Of(name)
 
-		var members []wire.Instance
-		for _, member := range view.InstancesOf(name) {
-			members = append(members, *member)
-		}
 		all.Go(func() {
-			if c.guard(ctx, row, members) {
+			if c.guard(ctx, row, storedMembers(view, name)) {
 				isUrgent.Store(true)
 			}
 		})
@@ -108,11 +104,21 @@ func (g *CopyGuard) duties(view *state.View) map[wire.ClusterName]*wire.Cluster 
 
 	rows := map[wire.ClusterName]*wire.Cluster{}
 	for _, row := range candidates {
-		if row.Status.Phase != wire.PhaseRemoving && len(view.InstancesOf(row.Name)) >= fullcopy.HeldFrom {
+		joined := replicawait.JoinedMembers(storedMembers(view, row.Name))
+		if row.Status.Phase != wire.PhaseRemoving && joined >= fullcopy.HeldFrom {
 			rows[row.Name] = row
 		}
 	}
 	return rows
+}
+
+// storedMembers returns the rows of a cluster's members. The member of a removed node has none.
+func storedMembers(view *state.View, cluster wire.ClusterName) []wire.Instance {
+	var members []wire.Instance
+	for _, member := range view.InstancesOf(cluster) {
+		members = append(members, *member)
+	}
+	return members
 }
 
 // predecessors returns the nodes before self, back to the first live one. The list of nodes is a ring.
@@ -142,10 +148,6 @@ type guardedCluster struct {
 // guard observes, plans and acts once. It reports whether a replica waits for a copy.
 func (c *guardedCluster) guard(ctx context.Context, row *wire.Cluster, members []wire.Instance) bool {
 	joined := replicawait.JoinedMembers(members)
-	if joined < fullcopy.HeldFrom {
-		return false
-	}
-
 	dialer := c.sentinels.Dialer()
 	dialer.AllowExpired = true
 	c.conns.use(row.Name, dialer)

@@ -32,16 +32,20 @@ func TestEachMembersAgentGuardsItsCluster(t *testing.T) {
 		state.PlaceMembers{Name: "wide", Epoch: 1, Nodes: []wire.NodeName{"a", "b", "c"}})
 
 	row, _ := store.View().Cluster("wide")
-	report := state.ReportCluster{Name: row.Name, Status: row.Status}
-	for i := range spec.Replicas {
-		report.Instances = append(report.Instances, wire.Instance{ID: row.Name.Member(i), Cluster: row.Name})
-	}
-	store.Must(t, report)
 
-	for node, want := range map[wire.NodeName]bool{"a": true, "b": true, "c": true, "d": false} {
-		guard := CopyGuard{Node: node, Alive: func() map[wire.NodeName]bool { return nil }}
-		if got := guard.duties(store.View())[row.Name] != nil; got != want {
-			t.Errorf("got %v for whether %s guards the cluster, want %v", got, node, want)
+	// The member of a removed node has no row, but still counts as joined.
+	for _, c := range []struct{ rows, joined int }{{3, 3}, {2, 3}, {3, 2}} {
+		report := state.ReportCluster{Name: row.Name, Status: row.Status}
+		for i := range c.rows {
+			report.Instances = append(report.Instances, wire.Instance{ID: row.Name.Member(i), Cluster: row.Name, JoinedMembers: c.joined})
+		}
+		store.Must(t, report)
+
+		for node, hasMember := range map[wire.NodeName]bool{"a": true, "b": true, "c": true, "d": false} {
+			guard := CopyGuard{Node: node, Alive: func() map[wire.NodeName]bool { return nil }}
+			if got, want := guard.duties(store.View())[row.Name] != nil, hasMember && c.joined == 3; got != want {
+				t.Errorf("%+v: got %v for whether %s guards the cluster, want %v", c, got, node, want)
+			}
 		}
 	}
 }

@@ -16,7 +16,7 @@ type Handover struct {
 
 	// force allows a loss, and forced says that the request was accepted with one.
 	force, forced bool
-	// missedRounds counts the rounds in which To did not answer a request with force.
+	// missedRounds counts the rounds of a forced request in which To did not answer.
 	missedRounds int
 }
 

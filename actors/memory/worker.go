@@ -137,9 +137,7 @@ func (w *worker) input() (Input, bool) {
 		_, registered := view.Node(master.Node)
 		in.masterRemoved = !registered
 	}
-	for _, i := range view.InstancesOf(w.cfg.Cluster) {
-		in.Stored = append(in.Stored, *i)
-	}
+	in.Stored = storedMembers(view, w.cfg.Cluster)
 	return in, true
 }
 

@@ -173,3 +173,18 @@ func TestHeldCopyIsReportedAndCanBeForced(t *testing.T) {
 	master.put("second")
 	master.wantObject("first")
 }
+
+func TestReplicaGetsItsCopyWhileAMemberHasNoNode(t *testing.T) {
+	t.Parallel()
+	master, replica, removed := newTrio(t)
+	master.put("first")
+
+	removed.PowerOff()
+	master.AwaitOutput("node remove "+string(removed.Name)+" --yes", 0)
+	master.AwaitStatus(6, "has no node")
+
+	// The replica returns empty, and the master takes no write without it.
+	replica.rdb.Do(t.Context(), "SHUTDOWN", "NOSAVE") // it ends without an answer
+	master.put("second")
+	replica.wantObject("first")
+}
