@@ -20,8 +20,8 @@ import (
 	"github.com/framedb/framedb/internal/lib/atomicfile"
 )
 
-// parallelFetches is how many files a Mirror copies at a time.
-const parallelFetches = 8
+// mirrorWorkers is how many files and listings a Mirror asks for at a time.
+const mirrorWorkers = 8
 
 // Mirror makes a folder equal to that of another node. It takes a file with the right size for copied,
 // because bodies and records never change.
@@ -48,7 +48,7 @@ func (m *Mirror) CopyBodies(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return m.copyEntries(ctx, ".", slices.DeleteFunc(entries, changes))
+	return m.copyTree(ctx, slices.DeleteFunc(entries, changes))
 }
 
 // CopyAll needs a stopped database. It ends with the marker.
@@ -67,7 +67,7 @@ func (m *Mirror) CopyAll(ctx context.Context) error {
 		}
 	}
 	if err == nil {
-		err = m.copyEntries(ctx, ".", entries)
+		err = m.copyTree(ctx, entries)
 	}
 	if err != nil {
 		return err
@@ -79,20 +79,34 @@ func (m *Mirror) CopyAll(ctx context.Context) error {
 	return m.Dir.explain(atomicfile.Write(filepath.Join(m.Dir.path, MarkerFile), []byte(m.Dir.marker), 0o600))
 }
 
-// copyEntries gives a directory these entries, and deletes its others.
-func (m *Mirror) copyEntries(ctx context.Context, directory string, entries []FolderEntry) error {
+// copyTree gives the folder these entries. Its workers also share the directories, because even an empty
+// bucket has 256, and the pause of a move lists them all.
+func (m *Mirror) copyTree(ctx context.Context, entries []FolderEntry) error {
+	workers, ctx := errgroup.WithContext(ctx)
+	workers.SetLimit(mirrorWorkers)
+	workers.Go(func() error { return m.copyEntries(ctx, workers, ".", entries) })
+	return workers.Wait()
+}
+
+// share gives a job to a free worker, or else does it. Workers that waited for each other could all block.
+func share(workers *errgroup.Group, job func() error) error {
+	if workers.TryGo(job) {
+		return nil
+	}
+	return job()
+}
+
+// copyEntries gives a directory these entries, and deletes its others. The workers may still be copying when it returns.
+func (m *Mirror) copyEntries(ctx context.Context, workers *errgroup.Group, directory string, entries []FolderEntry) error {
 	missing, err := m.prune(directory, entries)
 	if err != nil {
 		return m.Dir.explain(err)
 	}
 
-	fetches, fetching := errgroup.WithContext(ctx)
-	fetches.SetLimit(parallelFetches)
 	for _, entry := range missing {
-		fetches.Go(func() error { return m.fetch(fetching, path.Join(directory, entry.Name), entry.Mode.Perm()) })
-	}
-	if err := fetches.Wait(); err != nil {
-		return err
+		if err := share(workers, func() error { return m.fetch(ctx, path.Join(directory, entry.Name), entry.Mode.Perm()) }); err != nil {
+			return err
+		}
 	}
 
 	for _, entry := range entries {
@@ -104,15 +118,19 @@ func (m *Mirror) copyEntries(ctx context.Context, directory string, entries []Fo
 			continue
 		}
 
-		inner, err := m.list(ctx, below)
-		if err == nil {
-			err = m.copyEntries(ctx, below, inner)
-		}
-		if err != nil {
+		if err := share(workers, func() error { return m.copyDirectory(ctx, workers, below) }); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (m *Mirror) copyDirectory(ctx context.Context, workers *errgroup.Group, directory string) error {
+	entries, err := m.list(ctx, directory)
+	if err != nil {
+		return err
+	}
+	return m.copyEntries(ctx, workers, directory, entries)
 }
 
 // prune deletes the entries of a directory that are not wanted, and returns the wanted files that it lacks.
