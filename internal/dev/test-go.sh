@@ -21,6 +21,9 @@ case $1 in
   *) export FRAMEDB_TEST_WITHOUT=wide ;;
 esac
 
+# Under the race detector, too many agents starve each other for seconds, and count as frozen.
+[ "$1" != wide ] || : "${TESTS_AT_ONCE:=$(nproc)}"
+
 # Many tests wait for elections and failovers, so more run at once than there are cores.
 : "${PACKAGES_AT_ONCE:=$(($(nproc) + 1))}" "${TESTS_AT_ONCE:=$(($(nproc) + 1))}"
 go_test=("$here/cpu-time.sh" go test -json -vet=off -timeout 60m -exec "env -u GOEXPERIMENT '$here/cpu-time.sh'" # `make lint` vets
