@@ -15,6 +15,10 @@ import (
 
 // The owner of a bucket calls the methods of this file and of removal.go, in the rounds of its actor.
 
+// maxCreations is how many SQLite databases an agent creates at once. They share its cores and its disk, so that
+// hundreds of them would all reach stall.Limit, and begin again.
+const maxCreations = 4
+
 // home is where the bodies of a bucket lie, as its owner sees it.
 type home interface {
 	IsMarked(ctx context.Context) (bool, error)
@@ -71,8 +75,12 @@ func (s *Service) prepare(ctx context.Context, p *wire.PersistentInstance, at sq
 		return openOnce(ctx, bucket, at)
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, stall.Limit)
-	defer cancel()
+	ctx, end, err := s.beginCreation(ctx, at)
+	if err != nil {
+		return err
+	}
+	defer end()
+
 	isMarked, err := checkHalves(ctx, p, home, at)
 	if err != nil {
 		return err
@@ -88,6 +96,22 @@ func (s *Service) prepare(ctx context.Context, p *wire.PersistentInstance, at sq
 		return dir.MarkAllRecorded()
 	}
 	return nil
+}
+
+// beginCreation waits for a turn if the database is SQLite, and then starts the time limit of a creation.
+// The turn ends with the returned context, so a call that hangs on a disk does not keep it.
+func (s *Service) beginCreation(ctx context.Context, at sqlstore.Server) (context.Context, context.CancelFunc, error) {
+	if at.IsEmbedded() {
+		if err := s.creations.Acquire(ctx, 1); err != nil {
+			return nil, nil, err
+		}
+	}
+
+	ctx, end := context.WithTimeout(ctx, stall.Limit)
+	if at.IsEmbedded() {
+		context.AfterFunc(ctx, func() { s.creations.Release(1) })
+	}
+	return ctx, end, nil
 }
 
 // checkHalves refuses a bucket that is created again with only one of its halves. An empty database

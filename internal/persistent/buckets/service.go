@@ -9,6 +9,8 @@ import (
 	"os"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/lib/buffers"
@@ -80,6 +82,8 @@ type Config struct {
 // Service joins the parts of this node's buckets. It is safe for concurrent use.
 type Service struct {
 	cfg Config
+	// creations has the turns of beginCreation.
+	creations *semaphore.Weighted
 
 	folders *folders.Service
 	stores  *s3store.Service
@@ -93,7 +97,7 @@ type Service struct {
 
 // New returns a Service; it starts nothing.
 func New(cfg Config) *Service {
-	s, pool := &Service{cfg: cfg}, new(buffers.Pool)
+	s, pool := &Service{cfg: cfg, creations: semaphore.NewWeighted(maxCreations)}, new(buffers.Pool)
 
 	s.folders = folders.New(folders.Config{
 		Node: cfg.Node, Dir: cfg.Dir, DiskLimit: cfg.DiskLimit, View: cfg.View, Deployment: cfg.Deployment,

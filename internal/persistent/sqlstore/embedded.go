@@ -53,6 +53,9 @@ func (e *Embedded) File() File { return e.file }
 // Server returns what opens the database in place of an address.
 func (e *Embedded) Server() Server { return Server{embedded: e} }
 
+// IsEmbedded reports whether this process runs the database.
+func (s Server) IsEmbedded() bool { return s.embedded != nil }
+
 // ask implements Server.Ask.
 func (e *Embedded) ask(ctx context.Context) (About, error) {
 	db := sql.OpenDB(e.file)
