@@ -36,9 +36,18 @@ go_test=("$here/cpu-time.sh" go test -json -vet=off -timeout 60m -exec "env -u G
 # GOEXPERIMENT keeps unchecked code from the specialized allocators, which hide allocations from the detector.
 # The tests themselves run without it, so that their builds share the ordinary cache.
 unchecked=(-gcflags=image/jpeg=-race=false -gcflags=modernc.org/...=-race=false -gcflags=modernc.org/sqlite=)
+with_detector() {
+  CGO_ENABLED=1 GOEXPERIMENT=nosizespecializedmalloc GORACE='atexit_sleep_ms=0 clear_shadow_mmap_threshold=1073741824' \
+    "${go_test[@]}" -race "${unchecked[@]}" "$@"
+}
+
+# With the detector, this test can need a minute of CPU within its wait of two minutes. So no other runs beside it.
+alone='^TestAgentServes200Buckets$' its_package=./internal/test/system/buckets
 status=0
-CGO_ENABLED=1 GOEXPERIMENT=nosizespecializedmalloc GORACE='atexit_sleep_ms=0 clear_shadow_mmap_threshold=1073741824' \
-  "${go_test[@]}" -race "${unchecked[@]}" "${chosen[@]}" "${packages[@]}" || status=$?
+with_detector -skip "$alone" "${chosen[@]}" "${packages[@]}" || status=$?
+if [[ " ${packages[*]} " == *" $its_package "* ]]; then
+  with_detector -run "$alone" "$its_package" || status=$?
+fi
 
 # That has left out the files with the constraint !race. Their tests run now, and no others.
 mapfile -t files < <(find "${packages[@]}" -maxdepth 1 -name '*_test.go' -exec grep -l '^//go:build .*!race' {} +)

@@ -266,4 +266,9 @@ func TestGoScriptLosesNoTestAndNoFailure(t *testing.T) {
 	wantOutput(t, script("test", "1", "0"), true)
 	wantOutput(t, script("test", "1", "1"), true, withoutDetector)
 	wantOutput(t, script("all", "", ""), true, `^usage: [^\n]*\n$`)
+
+	c.write("internal/test/system/buckets/p_test.go", "package p\n\nfunc TestAgentServes200Buckets() {}\n")
+	const alone = `\^TestAgentServes200Buckets\$ `
+	wantOutput(t, script("wide", "1", ""), false,
+		`^cgo=1 test [^\n]* -skip `+alone+`[^\n]*`+cpu+`cgo=1 test [^\n]* -race [^\n]* -run `+alone+`\./internal/test/system/buckets`+cpu+`$`)
 }
