@@ -175,14 +175,28 @@ func TestStatusNamesAFollowerThatLosesLargePackets(t *testing.T) {
 	leader := serverOf(status.Leader)
 	follower := leader%3 + 1
 
-	s.IP("-n %s link set eth0 gso_max_segs 1", s.Namespace(leader)) // a bridge passes unsegmented packets of any size
+	// A bridge passes unsegmented packets of any size. Both other servers segment theirs, because the leader may change.
+	for _, i := range []int{leader, follower%3 + 1} {
+		s.IP("-n %s link set eth0 gso_max_segs 1", s.Namespace(i))
+	}
 	s.IP("-n %s link set port%d mtu 1000", s.Name, follower)
 	large := fmt.Appendf(nil, `{"note":%q}`, strings.Repeat("x", 3000))
 	_, err = s.apis[leader].CreateMapping(t.Context(), "large", wire.CreateMapping{NodeTag: "site", Cluster: "wide", Metadata: large})
 	s.must(err)
 
 	// Heartbeats pass while a connection is left. A new one fails, because the handshake of TLS is large too.
-	s.servers[leader].AwaitStatus(6, fmt.Sprintf("agent %s serves old mappings: the leader %s has not reached", serverName(follower), status.Leader))
+	testkit.Eventually(t, func() error {
+		status, err := s.apis[leader].Status(t.Context())
+		if err != nil {
+			return err
+		}
+
+		out, code := s.servers[leader].RunStatus("--check")
+		if code != 6 {
+			return fmt.Errorf("exit code %d, want 6:\n%s", code, out)
+		}
+		return agenttest.ContainsAll(out, fmt.Sprintf("agent %s serves old mappings: the leader %s has not reached", serverName(follower), status.Leader))
+	})
 }
 
 // TestPlannedFailoverFigure measures the pause of a writer that waits for a replica, with 120 MiB in the cluster.
