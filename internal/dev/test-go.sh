@@ -41,7 +41,7 @@ with_detector() {
     "${go_test[@]}" -race "${unchecked[@]}" "$@"
 }
 
-# With the detector, this test can need a minute of CPU within its wait of two minutes. So no other runs beside it.
+# With the detector, this test can need a minute of CPU within its wait of two minutes. So it runs alone.
 alone='^TestAgentServes200Buckets$' its_package=./internal/test/system/buckets
 status=0
 with_detector -skip "$alone" "${chosen[@]}" "${packages[@]}" || status=$?

@@ -15,8 +15,8 @@ import (
 
 // The owner of a bucket calls the methods of this file and of removal.go, in the rounds of its actor.
 
-// maxCreations is how many SQLite databases an agent creates at once. They share its cores and its disk, so that
-// hundreds of them would all reach stall.Limit, and begin again.
+// maxCreations is how many SQLite databases an agent creates at once. Without a limit, hundreds of creations
+// on a busy machine slow each other down until many exceed stall.Limit and start again.
 const maxCreations = 4
 
 // home is where the bodies of a bucket lie, as its owner sees it.

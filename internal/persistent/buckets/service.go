@@ -82,7 +82,7 @@ type Config struct {
 // Service joins the parts of this node's buckets. It is safe for concurrent use.
 type Service struct {
 	cfg Config
-	// creations has the turns of beginCreation.
+	// creations limits how many SQLite databases are created at once.
 	creations *semaphore.Weighted
 
 	folders *folders.Service

@@ -175,7 +175,7 @@ func TestStatusNamesAFollowerThatLosesLargePackets(t *testing.T) {
 	leader := serverOf(status.Leader)
 	follower := leader%3 + 1
 
-	// A bridge passes unsegmented packets of any size. Both other servers segment theirs, because the leader may change.
+	// A bridge passes unsegmented packets of any size. The leader may change, so both possible leaders segment their packets.
 	for _, i := range []int{leader, follower%3 + 1} {
 		s.IP("-n %s link set eth0 gso_max_segs 1", s.Namespace(i))
 	}
