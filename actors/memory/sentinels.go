@@ -17,6 +17,10 @@ const infoPeriod = time.Second
 // failover raises the period. It is half of Sentinel's limit, because the outage goes on.
 const toleratedPeriods = 5
 
+// timeoutStep separates the failover timeouts of two Sentinels. It doubles in their retries, and so
+// exceeds the random delay of up to a second that Sentinel adds.
+const timeoutStep = time.Second
+
 // setSentinels corrects the settings of each reachable Sentinel.
 func (p *planner) setSentinels() {
 	for i := range p.Seen.Members {
@@ -24,7 +28,7 @@ func (p *planner) setSentinels() {
 		if !m.Sentinel.Running || m.Says.Err != nil {
 			continue
 		}
-		set := SentinelSet{Member: m.ID, Sentinel: m.sentinel(), Options: p.sentinelOptions(&m.Says)}
+		set := SentinelSet{Member: m.ID, Sentinel: m.sentinel(), Options: p.sentinelOptions(m)}
 		if m.Says.InfoPeriod > infoPeriod.Milliseconds() {
 			set.InfoPeriod = infoPeriod
 		}
@@ -37,8 +41,8 @@ func (p *planner) setSentinels() {
 	}
 }
 
-func (p *planner) sentinelOptions(r *sentinel.Report) map[string]string {
-	options := map[string]string{}
+func (p *planner) sentinelOptions(m *Member) map[string]string {
+	r, options := &m.Says, map[string]string{}
 	set := func(name string, have, want int64) {
 		if have != want {
 			options[name] = strconv.FormatInt(want, 10)
@@ -47,9 +51,34 @@ func (p *planner) sentinelOptions(r *sentinel.Report) map[string]string {
 	spec := &p.Cluster.ClusterSpec
 	set("quorum", int64(r.Quorum), int64(spec.Quorum))
 	set("down-after-milliseconds", r.DownAfter, p.downAfter(r))
-	set("failover-timeout", r.FailoverTimeout, spec.FailoverTimeout)
+	set("failover-timeout", r.FailoverTimeout, p.failoverTimeout(m))
 	set("parallel-syncs", int64(r.ParallelSyncs), int64(spec.ParallelSyncs))
 	return options
+}
+
+// failoverTimeout returns the failover timeout for a member's Sentinel, in milliseconds.
+//
+// Sentinels repeat a tied election after twice this time. With equal timeouts they may tie again and
+// again, because each writes its own vote to disk before it asks for the others. So across nodes,
+// where a dead master is left to an election, each gets a timeout of its own. The master's Sentinel
+// gets the longest, because it dies with the master.
+func (p *planner) failoverTimeout(m *Member) int64 {
+	if !p.Cluster.AcrossNodes {
+		return p.Cluster.FailoverTimeout
+	}
+
+	master := p.Seen.memberAt(p.master)
+	if master == nil {
+		return m.Says.FailoverTimeout
+	}
+
+	timeout := p.Cluster.FailoverTimeout
+	for i := range p.Seen.Members {
+		if other := &p.Seen.Members[i]; other != master && (m == master || other.Ordinal < m.Ordinal) {
+			timeout += timeoutStep.Milliseconds()
+		}
+	}
+	return timeout
 }
 
 // downAfter returns the down-after period for a Sentinel, in milliseconds. It is the cluster's setting,
