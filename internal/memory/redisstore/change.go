@@ -35,9 +35,12 @@ func (c change) timeout() time.Duration {
 	return commitTimeout + c.wait.Limit
 }
 
+// doneMargin covers a repeated commit that reaches Redis after its caller has given up.
+const doneMargin = 15 * time.Second
+
 // doneTTL returns how long Redis keeps the result of a change with this wait. It outlasts the change's timeout.
 func doneTTL(wait replicawait.Write) time.Duration {
-	return change{wait: wait}.timeout() + commitTimeout
+	return change{wait: wait}.timeout() + doneMargin
 }
 
 // withTimeToSend doubles the timeouts for a value of two blocks, so that it needs no faster network.

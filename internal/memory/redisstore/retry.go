@@ -27,9 +27,13 @@ const (
 // lack of replicas. A new master across nodes does so until the first replica follows it.
 const firstReplicaTimeout = 10 * time.Second
 
+// FailoverWait is how long a Master should wait for a failover. With the default timers, one across
+// nodes takes about 6 s, or 15 s if the Sentinels' first election is tied.
+const FailoverWait = 20 * time.Second
+
 // commitTimeout limits a commit including its retries, apart from the wait for replicas. A commit
 // ignores the caller's context.
-const commitTimeout = 15 * time.Second
+const commitTimeout = FailoverWait + 5*time.Second
 
 // withRetries runs the idempotent f until it succeeds, fails permanently or runs out of
 // attempts. sent reports whether an unanswered attempt may have reached Redis.

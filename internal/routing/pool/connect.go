@@ -70,6 +70,9 @@ func (p *Pool) openMemory(o *instance, place Place) {
 	cfg := frames.Config{
 		Password: password, Sentinels: p.cfg.Sentinels, Authority: p.cfg.Authority, Directory: p.directoryOf(o), Logger: p.cfg.Logger,
 	}
+	if len(place.Members) >= wire.MinAcrossNodes { // a smaller cluster holds no election after a node's death
+		cfg.RetryFor = redisstore.FailoverWait
+	}
 	cluster := frames.New(cfg, place.Cluster, place.Members)
 
 	o.backend = redisstore.New(redisstore.Config{Master: cluster, Exclusive: place.Exclusive, Logger: p.cfg.Logger})
