@@ -192,6 +192,11 @@ func TestFullRedisRefusesPutAndKeepsObjects(t *testing.T) {
 			}
 		}
 	}
+
+	// Redis shrinks the buffers of its clients at any time, which would make room for a small object.
+	if err := s.Client().ConfigSet(t.Context(), "maxmemory", "23mb").Err(); err != nil {
+		t.Fatal(err)
+	}
 	if _, err := store.Put(t.Context(), "o", strings.NewReader("x"), objects.PutOptions{}); !errors.Is(err, wire.ErrOverloaded) {
 		t.Errorf("a small put: %v", err)
 	}
